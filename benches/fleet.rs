@@ -19,7 +19,7 @@ fn main() {
     let times: u64 = std::env::args().find_map(|word| word.parse().ok()).unwrap_or(1);
     let text = std::fs::read_to_string(path).expect("the fleet is there");
     let overrides: Vec<String> = std::env::args().skip(1).filter(|word| word.contains('=')).collect();
-    let scenario = match scenario::parse("fleet.toml", &multiplied(&text, times), &overrides, None) {
+    let scenario = match scenario::parse("fleet.toml", &scaled_scenario(&text, times), &overrides, None) {
         Ok(scenario) => scenario,
         Err(refused) => panic!("the fleet does not load:\n{refused}"),
     };
@@ -44,7 +44,7 @@ fn main() {
 }
 
 /// Multiplies the scenario's worker nodes and workloads by `times`.
-fn multiplied(text: &str, times: u64) -> String {
+fn scaled_scenario(text: &str, times: u64) -> String {
     let app = text.lines().find_map(|line| line.strip_prefix("app-002")).expect("it has a second app");
     let apps = text.matches("replicas = 500").count() as u64;
     let more: String = (apps + 1..=apps * times).map(|number| format!("app-{number}{app}\n")).collect();

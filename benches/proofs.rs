@@ -8,50 +8,51 @@ use rollproof::scenario::shipped;
 use timing::Row;
 
 const ROWS: [Row; 8] = [
-    ("book-ch18, one fault", "prove", book),
-    ("book-ch18, pairs of core", "prove --faults 2 --kinds core --laws completion", book),
-    ("10 nodes, 12 apps, one fault", "prove", || managed(10, 12, 6)),
-    ("30 nodes, 40 apps, first refutation", "prove --fail-fast", || managed(30, 40, 11)),
-    ("30 nodes, 40 apps, one fault", "prove", || managed(30, 40, 11)),
-    ("100 nodes, 150 apps, one fault", "prove", || managed(100, 150, 22)),
-    ("one app of 10,000 pods, one at a time", "run", || crowd(10_000, "1")),
-    ("one app of 100,000 pods, 1 % at a time", "run", || crowd(100_000, "\"1%\"")),
+    ("book-ch18, one fault", "prove", book_scenario),
+    ("book-ch18, pairs of core", "prove --faults 2 --kinds core --laws completion", book_scenario),
+    ("10 nodes, 12 apps, one fault", "prove", || managed_cluster(10, 12, 6)),
+    ("30 nodes, 40 apps, first refutation", "prove --fail-fast", || managed_cluster(30, 40, 11)),
+    ("30 nodes, 40 apps, one fault", "prove", || managed_cluster(30, 40, 11)),
+    ("100 nodes, 150 apps, one fault", "prove", || managed_cluster(100, 150, 22)),
+    ("one app of 10,000 pods, one at a time", "run", || large_workload(10_000, "1")),
+    ("one app of 100,000 pods, 1 % at a time", "run", || large_workload(100_000, "\"1%\"")),
 ];
 
 fn main() -> std::io::Result<()> {
     timing::run(&ROWS, "plan.toml")
 }
 
-fn book() -> String {
+fn book_scenario() -> String {
     shipped::find("book-ch18").expect("it is shipped").text.to_owned()
 }
 
 /// A managed cluster whose workloads each have 2 to `replicas` pods, a PodDisruptionBudget, a preStop hook and clients.
-fn managed(nodes: u32, apps: u32, replicas: u32) -> String {
+fn managed_cluster(nodes: u32, apps: u32, replicas: u32) -> String {
     let mut text = format!(
         "schema = 1\nname = \"n{nodes}\"\n[cluster]\nversion = {{ from = \"1.33.4\", to = \"1.34.2\" }}\n\
-         [[node_pool]]\nname = \"workers\"\ncount = {nodes}\ncpu = 4000\nmemory = 16000\nzones = 3\n{CLIENTS}"
+         [[node_pool]]\nname = \"workers\"\ncount = {nodes}\ncpu = 4000\nmemory = 16000\nzones = 3\n{CLIENT_POOL_TOML}"
     );
     for app in 0..apps {
         let many = 2 + app % (replicas - 1);
-        let _ = write!(text, "[app.app-{app}]\nreplicas = {many}\ncpu = 200\nmemory = 256\n{APP}rps = 20 }}\n");
+        let _ =
+            write!(text, "[app.app-{app}]\nreplicas = {many}\ncpu = 200\nmemory = 256\n{WORKLOAD_TOML}rps = 20 }}\n");
     }
     text + "[strategy]\nname = \"eks-managed\"\n"
 }
 
-const CLIENTS: &str =
+const CLIENT_POOL_TOML: &str =
     "[[node_pool]]\nname = \"clients\"\ncount = 1\nupgrade = false\nruns_apps = false\nin_load_balancer = false\n";
 
-const APP: &str = "readiness = { period = \"5s\" }\npre_stop = \"10s\"\ngrace = \"60s\"\non_sigterm = \"drain\"\n\
-                   pdb = { max_unavailable = 1 }\ntraffic.users = { from = \"pool:clients\", ";
+const WORKLOAD_TOML: &str = "readiness = { period = \"5s\" }\npre_stop = \"10s\"\ngrace = \"60s\"\n\
+                   on_sigterm = \"drain\"\npdb = { max_unavailable = 1 }\ntraffic.users = { from = \"pool:clients\", ";
 
 /// One workload on nodes of 100 pods each, all of which are drained.
-fn crowd(pods: u32, budget: &str) -> String {
-    let app = APP.replace("max_unavailable = 1", &format!("max_unavailable = {budget}"));
+fn large_workload(pods: u32, budget: &str) -> String {
+    let app = WORKLOAD_TOML.replace("max_unavailable = 1", &format!("max_unavailable = {budget}"));
     format!(
         "schema = 1\nname = \"crowd\"\n[cluster]\nversion = {{ from = \"1.33.4\", to = \"1.34.2\" }}\n\
-         [[node_pool]]\nname = \"workers\"\ncount = {}\ncpu = 64000\nmemory = 256000\nmax_pods = 250\nzones = 3\n{CLIENTS}\
-         [app.web]\nreplicas = {pods}\ncpu = 100\nmemory = 100\n{app}rps = 100 }}\n\
+         [[node_pool]]\nname = \"workers\"\ncount = {}\ncpu = 64000\nmemory = 256000\nmax_pods = 250\nzones = 3\n\
+         {CLIENT_POOL_TOML}[app.web]\nreplicas = {pods}\ncpu = 100\nmemory = 100\n{app}rps = 100 }}\n\
          [strategy]\nname = \"kubeadm\"\n[limits]\nhorizon = \"60d\"\nevents = 1000000000\n",
         pods / 100
     )

@@ -18,34 +18,34 @@ use rollproof::engine::{Draws, Queue};
 type Event = [u64; 2];
 
 /// The number of delays, a power of two. They are sampled in advance, so that sampling is not timed.
-const INCREMENTS: usize = 1 << 20;
+const DELAY_COUNT: usize = 1 << 20;
 
 /// Queue sizes, from that of a small run to far beyond that of a large cluster.
-const PENDING: [usize; 4] = [50, 1_000, 100_000, 10_000_000];
+const QUEUE_SIZES: [usize; 4] = [50, 1_000, 100_000, 10_000_000];
 
 fn main() {
-    hold("exponential", &exponential());
-    hold("kubernetes", &kubernetes());
-    draws();
+    bench_pop_and_push("exponential", &exponential_delays());
+    bench_pop_and_push("kubernetes", &cluster_like_delays());
+    bench_random_sampling();
 }
 
 /// Exponentially distributed delays with a mean of one second.
-fn exponential() -> Vec<Span> {
+fn exponential_delays() -> Vec<Span> {
     let draws = Draws::new(1, 1);
     let wait = |i| (draws.at(0, Name(0), i).exponential() * 1e9) as u64;
-    (0..INCREMENTS as u64).map(|i| Span::nanos(wait(i))).collect()
+    (0..DELAY_COUNT as u64).map(|i| Span::nanos(wait(i))).collect()
 }
 
 /// Delays that resemble a cluster's: half are 5 ms API calls, and half are 10 s timers.
-fn kubernetes() -> Vec<Span> {
+fn cluster_like_delays() -> Vec<Span> {
     let draws = Draws::new(2, 1);
     let increment = |i| if draws.at(0, Name(0), i).below(2) == 0 { Span::millis(5) } else { Span::secs(10) };
-    (0..INCREMENTS as u64).map(increment).collect()
+    (0..DELAY_COUNT as u64).map(increment).collect()
 }
 
-fn hold(distribution: &str, increments: &[Span]) {
-    for pending in PENDING {
-        let spread = |i: usize| Time::ZERO + increments[i.wrapping_mul(7919) % INCREMENTS];
+fn bench_pop_and_push(distribution: &str, increments: &[Span]) {
+    for pending in QUEUE_SIZES {
+        let spread = |i: usize| Time::ZERO + increments[i.wrapping_mul(7919) % DELAY_COUNT];
         let mut next = increments.iter().cycle();
 
         let mut queue = Queue::new();
@@ -70,7 +70,7 @@ fn hold(distribution: &str, increments: &[Span]) {
     }
 }
 
-fn draws() {
+fn bench_random_sampling() {
     time("draws/64 keys", || Draws::new(black_box(1), 64));
     let draws = Draws::new(1, 64);
     let mut ordinal = 0;

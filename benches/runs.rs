@@ -26,7 +26,7 @@ fn main() {
     }
     // Performance target: with any strategy, one run of `book-ch18` takes at most 3 ms on one core.
     for name in CATALOG.iter().map(|strategy| strategy.entry.name).filter(|name| *name != "plan") {
-        time_seeds(&format!("strategy/{name}"), &load_with("book-ch18", Some(name)));
+        time_seeds(&format!("strategy/{name}"), &load_with_strategy("book-ch18", Some(name)));
     }
     time_seeds("run/roll-500", &load("perf/roll-500"));
 }
@@ -42,11 +42,11 @@ fn time_seeds(name: &str, scenario: &Scenario) {
 
 /// Loads a shipped scenario.
 fn load(name: &str) -> Scenario {
-    load_with(name, None)
+    load_with_strategy(name, None)
 }
 
 /// Loads a shipped scenario, optionally with another strategy.
-fn load_with(name: &str, strategy: Option<&str>) -> Scenario {
+fn load_with_strategy(name: &str, strategy: Option<&str>) -> Scenario {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("scenarios").join(format!("{name}.toml"));
     match scenario::load(&path, &[], strategy) {
         Ok(scenario) => scenario,

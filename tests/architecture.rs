@@ -6,7 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The layers of top-level modules, lowest first. Modules in the same layer must not import one another.
-const FLOORS: &[&[&str]] = &[
+const LAYERS: &[&[&str]] = &[
     &["base"],
     &["engine"],
     &["config", "statistics"],
@@ -62,8 +62,8 @@ fn is_test_file(path: &Path, all: &[(PathBuf, String)]) -> bool {
     })
 }
 
-fn floor_of(package: &str) -> Option<usize> {
-    FLOORS.iter().position(|floor| floor.contains(&package))
+fn layer_of(package: &str) -> Option<usize> {
+    LAYERS.iter().position(|floor| floor.contains(&package))
 }
 
 /// The first segment of each path that follows `prefix` in the code, including the paths in a `{...}` group.
@@ -100,30 +100,30 @@ fn the_scanner_sees_grouped_imports_and_code_after_a_test_declaration() {
     assert_eq!(paths.map(|path| is_test_file(Path::new(path), &all)), [true, true, true, false, false]);
 }
 
-fn package_of(path: &Path) -> String {
+fn top_level_module(path: &Path) -> String {
     let first = path.components().next().expect("a path has a part").as_os_str().to_string_lossy().into_owned();
     first.trim_end_matches(".rs").to_owned()
 }
 
 #[test]
-fn every_package_stands_on_a_floor() {
+fn every_top_level_module_belongs_to_a_layer() {
     for (path, _) in sources() {
-        let package = package_of(&path);
-        assert!(package == "lib" || floor_of(&package).is_some(), "{} stands on no floor", path.display());
+        let package = top_level_module(&path);
+        assert!(package == "lib" || layer_of(&package).is_some(), "{} stands on no floor", path.display());
     }
 }
 
 #[test]
-fn imports_run_only_downward() {
+fn modules_import_only_lower_layers() {
     let mut wrong = Vec::new();
     for (path, text) in sources() {
-        let package = package_of(&path);
-        let Some(floor) = floor_of(&package) else { continue };
+        let package = top_level_module(&path);
+        let Some(floor) = layer_of(&package) else { continue };
         for named in names_after("crate::", &text).union(&names_after("rollproof::", &text)) {
             // Any other name but the macro `ids!` is a re-export at the crate root, which belongs to `api`.
             let named = if named == "ids" { "base" } else { named };
-            let below = floor_of(named).or(floor_of("api")).expect("api has a layer");
-            if named != package && below >= floor && (package != "api" || floor_of(named).is_some()) {
+            let below = layer_of(named).or(layer_of("api")).expect("api has a layer");
+            if named != package && below >= floor && (package != "api" || layer_of(named).is_some()) {
                 wrong.push(format!("{}: imports {named}", path.display()));
             }
         }
@@ -136,7 +136,7 @@ fn no_component_imports_another() {
     let mut wrong = Vec::new();
     for (path, text) in sources() {
         let Ok(inside) = path.strip_prefix("world/components") else { continue };
-        let own = package_of(inside);
+        let own = top_level_module(inside);
         for named in names_after("components::", &text) {
             if named != own {
                 wrong.push(format!("{}: names components::{named}", path.display()));
@@ -155,10 +155,10 @@ fn begins_function(code: &str) -> bool {
 
 /// The fault and strategy catalogues import their entries, so an entry that imported its catalogue would form a cycle.
 #[test]
-fn records_do_not_know_their_catalogue() {
+fn faults_and_strategies_do_not_import_their_catalogue() {
     let mut wrong = Vec::new();
     for (path, text) in sources() {
-        let is_record = ["fault", "strategy"].contains(&package_of(&path).as_str()) && !path.ends_with("mod.rs");
+        let is_record = ["fault", "strategy"].contains(&top_level_module(&path).as_str()) && !path.ends_with("mod.rs");
         if is_record && without_tests(&text).contains("super::catalog::") {
             wrong.push(path.display().to_string());
         }
@@ -167,7 +167,7 @@ fn records_do_not_know_their_catalogue() {
 }
 
 #[test]
-fn functions_fit_a_screen() {
+fn functions_stay_within_the_line_limit() {
     let mut wrong = Vec::new();
     for (path, text) in sources() {
         let mut open: Option<(usize, usize, String)> = None;
@@ -190,7 +190,7 @@ fn functions_fit_a_screen() {
 }
 
 #[test]
-fn files_hold_one_idea() {
+fn files_stay_within_the_line_limit() {
     let all = sources();
     let mut wrong = Vec::new();
     for (path, text) in &all {

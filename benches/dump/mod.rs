@@ -15,13 +15,13 @@ const ZONE: &str = "topology.kubernetes.io/zone";
 
 /// Nodes, Deployments, Services and PodDisruptionBudgets.
 pub fn manifests(nodes: u32, workloads: u32) -> String {
-    Generator::new(nodes, workloads, false).list()
+    Generator::new(nodes, workloads, false).into_json_list()
 }
 
 /// Like [`manifests`], with running pods. A third of the workloads have pod anti-affinity, and a third have a topology
 /// spread constraint.
-pub fn live(nodes: u32, workloads: u32) -> String {
-    Generator::new(nodes, workloads, true).list()
+pub fn live_dump(nodes: u32, workloads: u32) -> String {
+    Generator::new(nodes, workloads, true).into_json_list()
 }
 
 struct Generator {
@@ -38,7 +38,7 @@ impl Generator {
         Generator { nodes, workloads, is_live, random: ChaCha8Rng::seed_from_u64(1), pods: 0 }
     }
 
-    fn list(mut self) -> String {
+    fn into_json_list(mut self) -> String {
         let mut items: Vec<Value> = (0..self.nodes).map(node).collect();
         for index in 0..self.workloads {
             items.extend(self.workload(index));
@@ -46,13 +46,13 @@ impl Generator {
         format!("{:#}", json!({ "apiVersion": "v1", "kind": "List", "items": items }))
     }
 
-    fn below(&mut self, bound: u32) -> u32 {
+    fn random_below(&mut self, bound: u32) -> u32 {
         self.random.next_u32() % bound
     }
 
     fn workload(&mut self, index: u32) -> Vec<Value> {
-        let (name, namespace) = names(index);
-        let (labels, replicas) = (json!({ "app": name }), REPLICAS[self.below(REPLICAS.len() as u32) as usize]);
+        let (name, namespace) = workload_name(index);
+        let (labels, replicas) = (json!({ "app": name }), REPLICAS[self.random_below(REPLICAS.len() as u32) as usize]);
         let selector = json!({ "matchLabels": labels });
         let spec = self.pod_spec(index, &selector);
         let object = |api: &str, kind: &str, spec: Value| json!({ "apiVersion": api, "kind": kind, "metadata": { "name": name, "namespace": namespace }, "spec": spec });
@@ -66,7 +66,7 @@ impl Generator {
             ),
             object("v1", "Service", json!({ "type": kind, "selector": labels, "ports": [{ "port": 80 }] })),
         ];
-        if self.below(100) < 60 {
+        if self.random_below(100) < 60 {
             objects.push(object(
                 "policy/v1",
                 "PodDisruptionBudget",
@@ -94,10 +94,10 @@ impl Generator {
             "readinessProbe": { "httpGet": { "path": "/", "port": 80 }, "periodSeconds": 5 },
         });
         if index + 1 < self.workloads {
-            let (name, namespace) = names(index + 1 + self.below(self.workloads - index - 1));
+            let (name, namespace) = workload_name(index + 1 + self.random_below(self.workloads - index - 1));
             container["env"] = json!([{ "name": "UPSTREAM", "value": format!("http://{name}.{namespace}:80") }]);
         }
-        if self.below(100) < 60 {
+        if self.random_below(100) < 60 {
             container["lifecycle"] = json!({ "preStop": { "sleep": { "seconds": 15 } } });
         }
         let mut spec = json!({ "containers": [container] });
@@ -115,7 +115,7 @@ impl Generator {
 }
 
 /// A workload's name and namespace.
-fn names(index: u32) -> (String, String) {
+fn workload_name(index: u32) -> (String, String) {
     (format!("svc{index}"), format!("team{}", index % NAMESPACES))
 }
 

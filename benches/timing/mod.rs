@@ -45,7 +45,7 @@ pub fn run(rows: &[Row], file_name: &str) -> io::Result<()> {
                 std::fs::write(directory.path().join(file_name), input())?;
                 let mut command = Command::new(Path::new(program).canonicalize()?);
                 command.args(arguments.split(' ')).arg(file_name).current_dir(directory.path());
-                times.push(seconds(command, Duration::from_secs(options.limit))?);
+                times.push(time_command(command, Duration::from_secs(options.limit))?);
             }
         }
         let result = match times.into_iter().map(median).collect::<Vec<_>>()[..] {
@@ -61,7 +61,7 @@ pub fn run(rows: &[Row], file_name: &str) -> io::Result<()> {
 
 /// Returns the wall-clock time of the command, or `None` if it fails or exceeds `limit`.
 #[expect(clippy::disallowed_methods, reason = "a benchmark reads the clock")]
-fn seconds(mut command: Command, limit: Duration) -> io::Result<Option<f64>> {
+fn time_command(mut command: Command, limit: Duration) -> io::Result<Option<f64>> {
     command.stdout(Stdio::null()).stderr(Stdio::null());
     let (start, mut child) = (Instant::now(), command.spawn()?);
     while start.elapsed() < limit {

@@ -1,7 +1,7 @@
 //! Builds a scenario in Rust code instead of TOML.
 
-use super::keys::{append, empty, put, table_at, text};
 use super::parts::{App, Fault, Pool};
+use super::toml_values::{append, empty_table, set_key, string_value, table_at};
 use crate::config::printed::document;
 use crate::config::{Table, ValueKind};
 use crate::fault::FaultEntry;
@@ -22,10 +22,10 @@ pub struct ScenarioBuilder {
 impl Scenario {
     /// Starts building a scenario with this name. The [crate page](crate) has an example.
     pub fn builder(name: &str) -> ScenarioBuilder {
-        let mut root = empty();
-        put(&mut root, "schema", ValueKind::Integer(i64::from(SCHEMA)));
-        put(&mut root, "name", text(name));
-        put(&mut root, "cluster", ValueKind::Table(empty()));
+        let mut root = empty_table();
+        set_key(&mut root, "schema", ValueKind::Integer(i64::from(SCHEMA)));
+        set_key(&mut root, "name", string_value(name));
+        set_key(&mut root, "cluster", ValueKind::Table(empty_table()));
         ScenarioBuilder { root, strategy: None, overrides: Vec::new(), own: Own::new() }
     }
 
@@ -36,7 +36,7 @@ impl Scenario {
     pub fn to_builder(&self) -> ScenarioBuilder {
         let mut root = self.table.clone();
         if root.get("name").is_none() {
-            put(&mut root, "name", text(&self.name));
+            set_key(&mut root, "name", string_value(&self.name));
         }
         ScenarioBuilder { root, strategy: None, overrides: Vec::new(), own: self.own.clone() }
     }
@@ -61,16 +61,16 @@ impl Scenario {
 impl ScenarioBuilder {
     /// Sets the Kubernetes versions before and after the upgrade, such as `1.14.10` and `1.15.7`.
     pub fn version(mut self, from: &str, to: &str) -> ScenarioBuilder {
-        let mut versions = empty();
-        put(&mut versions, "from", text(from));
-        put(&mut versions, "to", text(to));
-        put(table_at(&mut self.root, "cluster"), "version", ValueKind::Table(versions));
+        let mut versions = empty_table();
+        set_key(&mut versions, "from", string_value(from));
+        set_key(&mut versions, "to", string_value(to));
+        set_key(table_at(&mut self.root, "cluster"), "version", ValueKind::Table(versions));
         self
     }
     /// Sets the number of control-plane nodes. Each runs one etcd member.
     pub fn masters(mut self, count: u32) -> ScenarioBuilder {
         let control_plane = table_at(table_at(&mut self.root, "cluster"), "control_plane");
-        put(control_plane, "replicas", ValueKind::Integer(i64::from(count)));
+        set_key(control_plane, "replicas", ValueKind::Integer(i64::from(count)));
         self
     }
     /// Adds a node pool.
@@ -80,7 +80,7 @@ impl ScenarioBuilder {
     }
     /// Adds a workload, replacing any earlier workload with the same name.
     pub fn app(mut self, app: App) -> ScenarioBuilder {
-        put(table_at(&mut self.root, "app"), &app.name.clone(), ValueKind::Table(app.into_table()));
+        set_key(table_at(&mut self.root, "app"), &app.name.clone(), ValueKind::Table(app.into_table()));
         self
     }
     /// Selects the upgrade strategy by name. `rollproof list strategies` lists the names.
@@ -129,7 +129,7 @@ impl ScenarioBuilder {
         if self.root.get("strategy").is_none()
             && let Some(name) = self.strategy.take()
         {
-            put(table_at(&mut self.root, "strategy"), "name", text(&name));
+            set_key(table_at(&mut self.root, "strategy"), "name", string_value(&name));
         }
         let changes = (&self.overrides[..], self.strategy.as_deref());
         let built = scenario::parse_with("built.toml", &document(&self.root), changes, &self.own)?;

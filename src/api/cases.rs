@@ -75,7 +75,7 @@ pub fn clusters() -> BoxedStrategy<ScenarioBuilder> {
 pub fn apps(name: &str) -> BoxedStrategy<App> {
     let app = App::new(name);
     let replicas = prop_oneof![6 => 2..=3_u32, 1 => Just(1)];
-    (replicas, readiness(), endings(), on_sigterm(), budgets(), users())
+    (replicas, has_readiness_probe(), prestop_and_grace(), sigterm_behaviors(), pdb_choices(), client_traffic())
         .prop_map(move |(replicas, ready, ending, on_sigterm, budget, (users, latency))| {
             let app = app.clone().replicas(replicas).on_sigterm(on_sigterm).traffic(users);
             let app = if ready { app.readiness("2s", 2) } else { app };
@@ -83,23 +83,23 @@ pub fn apps(name: &str) -> BoxedStrategy<App> {
             let app = ending.0.map_or(app.clone(), |hook| app.pre_stop(hook));
             let app = ending.1.map_or(app.clone(), |grace| app.grace(grace));
             match budget {
-                Budget::OneAway => app.max_unavailable(1),
-                Budget::OneAwayOnHosts => app.max_unavailable(1).spread("hosts"),
-                Budget::None => app,
-                Budget::NoneOnOneNode => app.spread("together"),
-                Budget::AllOfThem => app.min_available(replicas),
+                PdbChoice::OneAway => app.max_unavailable(1),
+                PdbChoice::OneAwayOnHosts => app.max_unavailable(1).spread("hosts"),
+                PdbChoice::None => app,
+                PdbChoice::NoneOnOneNode => app.spread("together"),
+                PdbChoice::AllOfThem => app.min_available(replicas),
             }
         })
         .boxed()
 }
 
 /// Generates whether a workload has a readiness probe.
-fn readiness() -> BoxedStrategy<bool> {
+fn has_readiness_probe() -> BoxedStrategy<bool> {
     prop_oneof![6 => Just(true), 1 => Just(false)].boxed()
 }
 
 /// Generates a preStop hook duration and a termination grace period. `None` keeps the default.
-fn endings() -> BoxedStrategy<(Option<&'static str>, Option<&'static str>)> {
+fn prestop_and_grace() -> BoxedStrategy<(Option<&'static str>, Option<&'static str>)> {
     prop_oneof![
         5 => Just((Some("10s"), None)),
         1 => Just((Some("10s"), Some("60s"))),
@@ -109,12 +109,12 @@ fn endings() -> BoxedStrategy<(Option<&'static str>, Option<&'static str>)> {
     .boxed()
 }
 
-fn on_sigterm() -> BoxedStrategy<&'static str> {
+fn sigterm_behaviors() -> BoxedStrategy<&'static str> {
     prop_oneof![5 => Just("drain"), 1 => Just("close-idle"), 1 => Just("exit"), 1 => Just("ignore")].boxed()
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Budget {
+enum PdbChoice {
     OneAway,
     OneAwayOnHosts,
     None,
@@ -122,19 +122,19 @@ enum Budget {
     AllOfThem,
 }
 
-fn budgets() -> BoxedStrategy<Budget> {
+fn pdb_choices() -> BoxedStrategy<PdbChoice> {
     prop_oneof![
-        4 => Just(Budget::OneAway),
-        1 => Just(Budget::OneAwayOnHosts),
-        1 => Just(Budget::None),
-        1 => Just(Budget::NoneOnOneNode),
-        1 => Just(Budget::AllOfThem),
+        4 => Just(PdbChoice::OneAway),
+        1 => Just(PdbChoice::OneAwayOnHosts),
+        1 => Just(PdbChoice::None),
+        1 => Just(PdbChoice::NoneOnOneNode),
+        1 => Just(PdbChoice::AllOfThem),
     ]
     .boxed()
 }
 
 /// Generates a group of clients and the workload's response latency.
-fn users() -> BoxedStrategy<(Traffic, Option<&'static str>)> {
+fn client_traffic() -> BoxedStrategy<(Traffic, Option<&'static str>)> {
     let connections = prop_oneof![3 => Just("new"), 2 => Just("kept-alive")];
     let latency = prop_oneof![2 => Just(None), 1 => Just(Some("4s"))];
     (connections, latency, 10..=50_u32)
@@ -233,15 +233,15 @@ pub fn cases_of(builders: impl Strategy<Value = ScenarioBuilder> + 'static) -> B
 pub fn cases_with_faults(most: usize) -> BoxedStrategy<Case> {
     let faults = proptest::collection::vec(faults(), 0..=most);
     let under = |(plan, faults): (ScenarioBuilder, Vec<Fault>)| faults.into_iter().fold(plan, ScenarioBuilder::fault);
-    cases_of((plans(), faults).prop_map(under))
+    cases_of((scenario_builders(), faults).prop_map(under))
 }
 
 /// Generates fault-free test cases: any cluster and upgrade strategy, a workload `web`, and sometimes a workload `api`.
 pub fn cases() -> BoxedStrategy<Case> {
-    cases_of(plans())
+    cases_of(scenario_builders())
 }
 
-fn plans() -> BoxedStrategy<ScenarioBuilder> {
+fn scenario_builders() -> BoxedStrategy<ScenarioBuilder> {
     let second = prop_oneof![3 => Just(false), 1 => any::<bool>()];
     let builders = (clusters(), apps("web"), second, apps("api"), strategies());
     let build = |(cluster, web, second, api, strategy): (ScenarioBuilder, App, bool, App, &str)| {

@@ -8,7 +8,7 @@ use proptest::prelude::Strategy;
 use proptest::test_runner::{Config, RngAlgorithm, TestCaseError, TestError, TestRng, TestRunner};
 
 use super::cases::Case;
-use super::fewest::fewest;
+use super::minimize::minimize_case;
 
 /// Checks a property against generated scenarios. The search is deterministic: it generates the same cases on any
 /// machine.
@@ -136,13 +136,13 @@ impl Search {
             Err(TestError::Fail(why, case)) => (why.message().to_owned(), case),
         };
         let fails = |case: &Case| matches!(property(case), Err(TestCaseError::Fail(_)));
-        let case = if self.fewest { fewest(case, fails) } else { case };
-        let file = self.written(&case);
+        let case = if self.fewest { minimize_case(case, fails) } else { case };
+        let file = self.write_case_file(&case);
         let found = Found { name: self.name.clone(), case, why, drawn: drawn.get(), file };
         Err(Unsound::Fails(Box::new(found)))
     }
 
-    fn written(&self, case: &Case) -> Result<PathBuf, String> {
+    fn write_case_file(&self, case: &Case) -> Result<PathBuf, String> {
         let file = self.folder.join(format!("{}.toml", self.name));
         let head = format!(
             "# Property {} fails on this scenario. Reproduce it with `rollproof run` and --seed {}.\n\n",

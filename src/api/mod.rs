@@ -29,13 +29,13 @@ mod builder;
 pub mod cases;
 #[cfg(feature = "proptest")]
 mod check;
-#[cfg(feature = "proptest")]
-mod fewest;
-mod keys;
 mod load;
+#[cfg(feature = "proptest")]
+mod minimize;
+mod operations;
 mod parts;
-mod questions;
 mod regressions;
+mod toml_values;
 mod verification;
 
 pub use crate::observe::own::{Law, Truth};
@@ -45,7 +45,7 @@ pub use builder::ScenarioBuilder;
 #[cfg(feature = "proptest")]
 pub use check::{Found, Search, Unsound};
 pub use load::ImportError;
+pub use operations::Unanswered;
 pub use parts::{App, Fault, Pool, Traffic};
-pub use questions::Unanswered;
 pub use regressions::{BaselineCheck, BaselineError};
 pub use verification::{Verification, VerificationMethod};

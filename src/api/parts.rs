@@ -1,7 +1,7 @@
 //! Builders for the parts of a scenario: node pools, workloads, traffic and faults. The scenario parser validates them
 //! later.
 
-use super::keys::{empty, named, put, text};
+use super::toml_values::{empty_table, set_key, string_value, table_of_tables};
 use crate::config::{Table, ValueKind};
 
 /// A pool of identical nodes: `[[node_pool]]` in TOML.
@@ -25,20 +25,20 @@ pub struct Pool(pub(super) Table);
 impl Pool {
     /// Creates a pool of `count` nodes.
     pub fn new(name: &str, count: u32) -> Pool {
-        let mut table = empty();
-        put(&mut table, "name", text(name));
-        put(&mut table, "count", ValueKind::Integer(i64::from(count)));
+        let mut table = empty_table();
+        set_key(&mut table, "name", string_value(name));
+        set_key(&mut table, "count", ValueKind::Integer(i64::from(count)));
         Pool(table)
     }
     /// Spreads the nodes over this many availability zones.
     pub fn zones(mut self, zones: u32) -> Pool {
-        put(&mut self.0, "zones", ValueKind::Integer(i64::from(zones)));
+        set_key(&mut self.0, "zones", ValueKind::Integer(i64::from(zones)));
         self
     }
     /// Reserves the pool for clients: it is not upgraded, runs no workloads and is not a load balancer target.
     pub fn for_clients(mut self) -> Pool {
         for key in ["upgrade", "runs_apps", "in_load_balancer"] {
-            put(&mut self.0, key, ValueKind::Bool(false));
+            set_key(&mut self.0, key, ValueKind::Bool(false));
         }
         self
     }
@@ -71,21 +71,21 @@ pub struct Traffic {
 impl Traffic {
     /// Creates a client group with this name.
     pub fn new(name: &str) -> Traffic {
-        Traffic { name: name.to_owned(), table: empty() }
+        Traffic { name: name.to_owned(), table: empty_table() }
     }
     /// Sets where the clients run, such as `pool:clients`.
     pub fn from(mut self, place: &str) -> Traffic {
-        put(&mut self.table, "from", text(place));
+        set_key(&mut self.table, "from", string_value(place));
         self
     }
     /// Sets how the clients connect. For example, `new` opens a connection for each request.
     pub fn connections(mut self, how: &str) -> Traffic {
-        put(&mut self.table, "connections", text(how));
+        set_key(&mut self.table, "connections", string_value(how));
         self
     }
     /// Sets the total request rate of the group, in requests per second.
     pub fn rps(mut self, rate: u32) -> Traffic {
-        put(&mut self.table, "rps", ValueKind::Integer(i64::from(rate)));
+        set_key(&mut self.table, "rps", ValueKind::Integer(i64::from(rate)));
         self
     }
 }
@@ -121,64 +121,64 @@ pub struct App {
 impl App {
     /// Creates a workload with the defaults for the cluster's Kubernetes version.
     pub fn new(name: &str) -> App {
-        App { name: name.to_owned(), table: empty(), traffic: Vec::new() }
+        App { name: name.to_owned(), table: empty_table(), traffic: Vec::new() }
     }
     /// Sets the number of replicas.
     pub fn replicas(self, count: u32) -> App {
-        self.with("replicas", ValueKind::Integer(i64::from(count)))
+        self.with_key("replicas", ValueKind::Integer(i64::from(count)))
     }
     /// Sets how long the preStop hook sleeps, such as `10s`.
     pub fn pre_stop(self, duration: &str) -> App {
-        self.with("pre_stop", text(duration))
+        self.with_key("pre_stop", string_value(duration))
     }
     /// Sets the termination grace period, such as `60s`. The preStop hook counts towards it.
     pub fn grace(self, duration: &str) -> App {
-        self.with("grace", text(duration))
+        self.with_key("grace", string_value(duration))
     }
     /// Sets how the process handles SIGTERM: `exit`, `close-idle`, `drain` or `ignore`.
     pub fn on_sigterm(self, what: &str) -> App {
-        self.with("on_sigterm", text(what))
+        self.with_key("on_sigterm", string_value(what))
     }
     /// Sets how the pods are spread across the cluster, such as `hosts` for different nodes.
     pub fn spread(self, over: &str) -> App {
-        self.with("spread", text(over))
+        self.with_key("spread", string_value(over))
     }
     /// Adds a readiness probe that runs every `period`, such as `2s`. The pod becomes unready after `failures`
     /// consecutive failures.
     pub fn readiness(self, period: &str, failures: u32) -> App {
-        let mut probe = empty();
-        put(&mut probe, "period", text(period));
-        put(&mut probe, "failure_threshold", ValueKind::Integer(i64::from(failures)));
-        self.with("readiness", ValueKind::Table(probe))
+        let mut probe = empty_table();
+        set_key(&mut probe, "period", string_value(period));
+        set_key(&mut probe, "failure_threshold", ValueKind::Integer(i64::from(failures)));
+        self.with_key("readiness", ValueKind::Table(probe))
     }
     /// Sets how long a pod takes to answer a request, such as `20ms`.
     pub fn latency(self, duration: &str) -> App {
-        self.with("latency", text(duration))
+        self.with_key("latency", string_value(duration))
     }
     /// Sets a PodDisruptionBudget with this `minAvailable`, replacing any earlier one.
     pub fn min_available(self, pods: u32) -> App {
-        let mut budget = empty();
-        put(&mut budget, "min_available", ValueKind::Integer(i64::from(pods)));
-        self.with("pdb", ValueKind::Table(budget))
+        let mut budget = empty_table();
+        set_key(&mut budget, "min_available", ValueKind::Integer(i64::from(pods)));
+        self.with_key("pdb", ValueKind::Table(budget))
     }
     /// Sets a PodDisruptionBudget with this `maxUnavailable`, replacing any earlier one.
     pub fn max_unavailable(self, pods: u32) -> App {
-        let mut budget = empty();
-        put(&mut budget, "max_unavailable", ValueKind::Integer(i64::from(pods)));
-        self.with("pdb", ValueKind::Table(budget))
+        let mut budget = empty_table();
+        set_key(&mut budget, "max_unavailable", ValueKind::Integer(i64::from(pods)));
+        self.with_key("pdb", ValueKind::Table(budget))
     }
     /// Adds a client group, replacing any earlier group with the same name.
     pub fn traffic(mut self, group: Traffic) -> App {
         self.traffic.push((group.name, group.table));
         self
     }
-    fn with(mut self, key: &str, kind: ValueKind) -> App {
-        put(&mut self.table, key, kind);
+    fn with_key(mut self, key: &str, kind: ValueKind) -> App {
+        set_key(&mut self.table, key, kind);
         self
     }
     pub(super) fn into_table(mut self) -> Table {
         if !self.traffic.is_empty() {
-            put(&mut self.table, "traffic", named(self.traffic));
+            set_key(&mut self.table, "traffic", table_of_tables(self.traffic));
         }
         self.table
     }
@@ -207,26 +207,26 @@ pub struct Fault(pub(super) Table);
 impl Fault {
     /// Creates a fault of this kind. `rollproof list faults` lists the kinds.
     pub fn new(kind: &str) -> Fault {
-        Fault(empty()).with("kind", kind)
+        Fault(empty_table()).with_key("kind", kind)
     }
     /// Sets the fault's target, such as `etcd-leader` or `each`.
     pub fn target(self, what: &str) -> Fault {
-        self.with("target", what)
+        self.with_key("target", what)
     }
     /// Sets when the fault is injected: a time such as `2m`, or an upgrade phase such as `master-2:transition`.
     pub fn at(self, when: &str) -> Fault {
-        self.with("at", when)
+        self.with_key("at", when)
     }
     /// Makes the fault recur with this mean time between occurrences, such as `90d`.
     pub fn every(self, mean: &str) -> Fault {
-        self.with("every", mean)
+        self.with_key("every", mean)
     }
     /// Sets how long the fault lasts, such as `30s`. With `never`, the target never recovers.
     pub fn lasting(self, duration: &str) -> Fault {
-        self.with("lasting", duration)
+        self.with_key("lasting", duration)
     }
-    fn with(mut self, key: &str, value: &str) -> Fault {
-        put(&mut self.0, key, text(value));
+    fn with_key(mut self, key: &str, value: &str) -> Fault {
+        set_key(&mut self.0, key, string_value(value));
         self
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use super::questions::with_work;
+use super::operations::with_default_work;
 use crate::prove::certificate::{Unusable, Verifier};
 use crate::prove::{Failed, NoJournal, Work};
 use crate::scenario::Own;
@@ -66,7 +66,7 @@ impl CertificateFile {
     /// As `verify`.
     pub fn verify_with(&self, own: &Own) -> Result<Verification, SearchError> {
         let (scenario, options) = self.request(own).map_err(|why| SearchError::Mistaken(why.0))?;
-        Ok(with_work(|work| self.verify_using(&scenario, &options, 1, work))?)
+        Ok(with_default_work(|work| self.verify_using(&scenario, &options, 1, work))?)
     }
 
     /// The scenario and the options of the recorded proof.

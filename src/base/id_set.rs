@@ -6,7 +6,7 @@ use std::marker::PhantomData;
 use super::Id;
 
 /// Number of IDs that one `u64` word of a bit set holds.
-pub(crate) const WORD: usize = u64::BITS as usize;
+pub(crate) const IDS_PER_WORD: usize = u64::BITS as usize;
 
 /// A bit set of IDs of type `I`.
 #[derive(Clone, Debug)]
@@ -19,30 +19,30 @@ pub(crate) struct IdSet<I> {
 }
 
 /// Returns the index of the word that holds `id`, and the bit mask of `id` within that word.
-pub(crate) fn bit_of(id: impl Id) -> (usize, u64) {
-    (id.index() / WORD, 1 << (id.index() % WORD))
+pub(crate) fn word_and_mask(id: impl Id) -> (usize, u64) {
+    (id.index() / IDS_PER_WORD, 1 << (id.index() % IDS_PER_WORD))
 }
 
 /// Iterates in ascending order over the IDs whose bits are set in `bits`, the word at index `word` of a bit set.
-pub(crate) fn ids_of<I: Id>(word: usize, mut bits: u64) -> impl Iterator<Item = I> {
+pub(crate) fn ids_in_word<I: Id>(word: usize, mut bits: u64) -> impl Iterator<Item = I> {
     std::iter::from_fn(move || {
         let first = bits.trailing_zeros() as usize;
         bits &= bits.checked_sub(1)?;
-        Some(I::from_index(word * WORD + first))
+        Some(I::from_index(word * IDS_PER_WORD + first))
     })
 }
 
 impl<I: Id> IdSet<I> {
     #[inline]
     pub(crate) fn contains(&self, id: I) -> bool {
-        let (word, bit) = bit_of(id);
+        let (word, bit) = word_and_mask(id);
         self.word(word) & bit != 0
     }
 
     /// Inserts `id` if `inside` is true, and removes it otherwise.
     #[inline]
     pub(crate) fn set(&mut self, id: I, inside: bool) {
-        let (word, bit) = bit_of(id);
+        let (word, bit) = word_and_mask(id);
         if self.others.len() < word {
             self.others.resize(word, 0);
         }
@@ -57,12 +57,12 @@ impl<I: Id> IdSet<I> {
     }
 
     /// Returns the number of stored words. All words at higher indices are 0.
-    pub(crate) fn words(&self) -> usize {
+    pub(crate) fn word_count(&self) -> usize {
         1 + self.others.len()
     }
 
     pub(crate) fn count(&self) -> u32 {
-        (0..self.words()).map(|word| self.word(word).count_ones()).sum()
+        (0..self.word_count()).map(|word| self.word(word).count_ones()).sum()
     }
 
     /// Iterates over the IDs in the set in ascending order.
@@ -73,7 +73,7 @@ impl<I: Id> IdSet<I> {
                 bits = *self.others.get(word)?;
                 word += 1;
             }
-            let next = ids_of(word, bits).next();
+            let next = ids_in_word(word, bits).next();
             bits &= bits - 1;
             next
         })
@@ -93,7 +93,7 @@ mod tests {
     crate::ids! { Thing }
 
     #[test]
-    fn it_has_what_was_put_in_and_not_taken_out() {
+    fn contains_exactly_the_ids_inserted_and_not_removed() {
         let mut set = IdSet::default();
         for (id, inside) in [(200, true), (63, true), (64, true), (0, true), (64, false), (999, false)] {
             set.set(Thing(id), inside);

@@ -1,5 +1,6 @@
 //! Basic value types: time, IDs, quantities and versions. This is the lowest layer and models no cluster behaviour.
 
+mod copy_on_write;
 pub mod id;
 pub(crate) mod id_set;
 pub mod name;
@@ -7,12 +8,12 @@ mod ordering;
 pub mod pages;
 pub mod pool;
 pub mod quantity;
-pub(crate) mod room;
-mod shared;
 pub mod time;
+pub(crate) mod vec_growth;
 pub mod version;
 pub(crate) mod words;
 
+pub(crate) use copy_on_write::CopyOnWrite;
 pub use id::{Id, IdVec};
 pub(crate) use id_set::IdSet;
 pub use name::Name;
@@ -20,13 +21,12 @@ pub(crate) use ordering::{ColdSort, CollectMap};
 pub use pages::Pages;
 pub use pool::Pool;
 pub use quantity::{IntOrPercent, Rate, Ratio};
-pub(crate) use shared::Shared;
 pub use time::{Span, Time};
 pub use version::Version;
 
 /// Returns the number of cases for a property test whose default is `usual`. Setting `PROPTEST_CASES` above proptest's
 /// default of 256 scales every test proportionally, so one environment variable configures a soak test.
 #[cfg(test)]
-pub(crate) fn cases(usual: u32) -> u32 {
+pub(crate) fn proptest_cases(usual: u32) -> u32 {
     usual.saturating_mul((proptest::test_runner::Config::default().cases / 256).max(1))
 }

@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_place_given_up_is_used_again() {
+    fn a_freed_slot_is_reused() {
         let mut pool = Pool::new();
         let (first, second) = (pool.put("first"), pool.put("second"));
         pool.free(first);

@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn spans_print_as_operators_write_them() {
+    fn durations_print_in_human_readable_units() {
         assert_eq!(Span::secs(90).to_string(), "1m30s");
         assert_eq!(Span::millis(250).to_string(), "250ms");
         assert_eq!(Span::ZERO.to_string(), "0s");

@@ -66,14 +66,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_version_is_read_as_clusters_and_vendors_write_it() {
+    fn versions_parse_in_upstream_and_vendor_formats() {
         for (text, patch) in [("1.33.5-eks-113cf36", 5), ("v1.33.4+k3s1", 4), ("1.33.2-gke.1240000", 2), ("v1.33", 0)] {
             assert_eq!(text.parse(), Ok(Version::new(1, 33, patch)), "{text}");
         }
     }
 
     #[test]
-    fn what_is_no_version_is_refused() {
+    fn malformed_versions_are_rejected() {
         assert_eq!("1.14.10".parse(), Ok(Version::new(1, 14, 10)));
         assert_eq!("v1.14.10".parse(), Ok(Version::new(1, 14, 10)));
         for wrong in ["", "1", "1.14.x", "1.+4.1", "1.14.10.1", "1.99999.0", "-1.14.1", "latest"] {

@@ -45,7 +45,7 @@ pub fn listed(things: &[impl AsRef<str>]) -> String {
 }
 
 /// Like [`listed`], but names at most `most` items and counts the rest: `a, b and 7 more pods` for the noun `more pod`.
-pub(crate) fn first_of(items: &[impl AsRef<str>], most: usize, noun: &str) -> String {
+pub(crate) fn abbreviated_list(items: &[impl AsRef<str>], most: usize, noun: &str) -> String {
     if items.len() <= most + 1 {
         return listed(items);
     }
@@ -56,6 +56,6 @@ pub(crate) fn first_of(items: &[impl AsRef<str>], most: usize, noun: &str) -> St
 /// Rounds to whole milliseconds. Negative values and NaN become 0.
 pub(crate) fn whole_millis(seconds: f64) -> u64 {
     /// About 30,000 years, so that rounding cannot overflow.
-    const LONGEST: u64 = 1_000_000_000_000_000;
-    ((seconds * 1000.0).round() as u64).min(LONGEST)
+    const MAX_MILLIS: u64 = 1_000_000_000_000_000;
+    ((seconds * 1000.0).round() as u64).min(MAX_MILLIS)
 }

@@ -12,17 +12,17 @@ use rollproof::report::{advise_text, fixed_scenario};
 use rollproof::{Scenario, SearchError};
 use serde::Serialize;
 
-use super::answer;
 use super::args::{Advise, Args};
-use super::exit::{Exit, Failure, failure};
+use super::exit::{Exit, Failure, search_failure};
 use super::init;
+use super::output;
 use super::patch;
 use super::plan::Source;
-use super::progress::Told;
+use super::progress::StageProgress;
 use super::terminal::Terminal;
 
 /// The simulation events to spend on confirming the changes unless --seeds is given: a few seconds of CPU time.
-const EVENTS: u64 = 10_000_000;
+const DEFAULT_EVENT_BUDGET: u64 = 10_000_000;
 /// The most workloads for which the patch is simulated even without --patch. An estimate of what takes a few seconds.
 const VERIFIED_WORKLOADS_MAX: usize = 50;
 
@@ -34,7 +34,7 @@ pub(crate) fn advise(args: &Args, asked: &Advise, terminal: &mut Terminal) -> Re
         terminal.note(&format!("{:#}", plan.warnings));
     }
     // Reject output paths that already exist before starting the search.
-    asked.apply.iter().chain(&asked.patch).try_for_each(|path| init::is_free(path))?;
+    asked.apply.iter().chain(&asked.patch).try_for_each(|path| init::check_not_exists(path))?;
     let manifests = source.as_manifests();
     if asked.patch.is_some() && manifests.is_none() {
         let help = "pass Kubernetes manifests to use --patch, or use --apply FILE to write the scenario with the \
@@ -43,7 +43,7 @@ pub(crate) fn advise(args: &Args, asked: &Advise, terminal: &mut Terminal) -> Re
             "error: --patch needs Kubernetes manifests, but the input is a scenario\n  help: {help}"
         )));
     }
-    let progress = Told::new(terminal.shows_progress());
+    let progress = StageProgress::new(terminal.shows_progress());
     let told = |what: &str, done, of| progress.set(what, done, of);
     let stop = terminal.interrupt().flag();
     let jobs = asked.jobs.unwrap_or_default() as usize;
@@ -56,25 +56,25 @@ pub(crate) fn advise(args: &Args, asked: &Advise, terminal: &mut Terminal) -> Re
     question.faults = asked.faults;
     match asked.seeds {
         Some(seeds) => question.seeds = seeds,
-        None => question.events = Some(EVENTS),
+        None => question.events = Some(DEFAULT_EVENT_BUDGET),
     }
     let advice = plan.advise_using(&question, &mut work).map_err(|error| match error {
         SearchError::Mistaken(message) => Failure::Input(message),
-        SearchError::Failed(failed) => failure(failed),
+        SearchError::Failed(failed) => search_failure(failed),
     })?;
     let needs_patch = asked.patch.is_some() || !advice.changes.is_empty();
-    let patch = manifests.filter(|_| needs_patch).map(|it| patch::of(&advice, &plan, it)).transpose()?;
+    let patch = manifests.filter(|_| needs_patch).map(|it| patch::from_advice(&advice, &plan, it)).transpose()?;
     let to_verify = manifests.filter(|it| asked.patch.is_some() || it.imported.apps <= VERIFIED_WORKLOADS_MAX);
     let verify = |(patch, manifests)| patch::verify(patch, manifests, &asked.plan, advice.after.seeds, &mut work);
     let verified = patch.as_ref().zip(to_verify).map(verify).transpose()?;
     drop(progress);
     let delivery = patch.as_ref().map(|patch| Delivery::new(patch, verified.as_ref()));
-    deliver(args, asked, &source, advice, delivery, terminal)
+    write_and_print(args, asked, &source, advice, delivery, terminal)
 }
 
 /// The result that `advise --output json` prints.
 #[derive(Serialize)]
-struct Answer<'a> {
+struct JsonResult<'a> {
     #[serde(flatten)]
     advice: &'a Advice,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -83,7 +83,7 @@ struct Answer<'a> {
 
 /// Writes the files and prints the result. The verdict is for the written patch, or else for the scenario with all
 /// suggested changes.
-fn deliver(
+fn write_and_print(
     args: &Args,
     asked: &Advise,
     source: &Source,
@@ -91,7 +91,7 @@ fn deliver(
     mut delivery: Option<Delivery<'_>>,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
-    let written = write(asked, source, &advice, delivery.as_mut(), terminal);
+    let written = write_outputs(asked, source, &advice, delivery.as_mut(), terminal);
     let mut result = advice.clone();
     if let Some(Delivery { patch, verified: Some(Verified { patch_only, with_manual, .. }), .. }) = &delivery {
         let complete = with_manual.as_ref().or(patch.manual.is_empty().then_some(patch_only));
@@ -101,16 +101,18 @@ fn deliver(
     }
     let style = Style { color: terminal.color(), command: Vec::new() };
     let page = |on: &Terminal| {
-        let page = advise_text::render_within(&advice, &style, on.look().columns);
+        let page = advise_text::render_within(&advice, &style, on.appearance().columns);
         let Some(delivery) = delivery.as_ref().filter(|_| !advice.changes.is_empty()) else { return page };
-        patch_text::headline(delivery, advice.verdict, on.look()) + &page + &patch_text::render(delivery, on.look())
+        patch_text::headline(delivery, advice.verdict, on.appearance())
+            + &page
+            + &patch_text::render(delivery, on.appearance())
     };
-    answer::show((args, terminal), &Answer { advice: &result, patch: delivery.as_ref() }, page, written)?;
+    output::print_result((args, terminal), &JsonResult { advice: &result, patch: delivery.as_ref() }, page, written)?;
     Ok(result.verdict.into())
 }
 
 /// Writes the `--patch` directory, then the `--apply` scenario file, which may be inside that directory.
-fn write(
+fn write_outputs(
     asked: &Advise,
     source: &Source,
     advice: &Advice,
@@ -121,22 +123,22 @@ fn write(
     if let Some((folder, delivery)) = asked.patch.as_ref().zip(delivery) {
         patch::write(folder, &delivery.patch.files())?;
         delivery.folder = Some(folder.to_string_lossy().into_owned());
-        delivery.apply = patch::procedures(delivery.patch, folder, &asked.plan);
+        delivery.apply = patch::apply_procedures(delivery.patch, folder, &asked.plan);
         report(folder);
     }
     if let Some(file) = &asked.apply {
-        init::write(file, &fixed(source, advice))?;
+        init::create_file(file, &fixed_scenario_text(source, advice))?;
         report(file);
     }
     Ok(())
 }
 
 /// The scenario's TOML with the suggested changes, keeping the layout of the original text.
-fn fixed(source: &Source, advice: &Advice) -> String {
+fn fixed_scenario_text(source: &Source, advice: &Advice) -> String {
     let original = match source {
         Source::Manifests(manifests) => return fixed_scenario::of_import(&manifests.imported, advice),
         // A pipe cannot be read again.
-        Source::File(path) => path.is_file().then(|| super::files::text(path).ok()).flatten(),
+        Source::File(path) => path.is_file().then(|| super::files::read_text(path).ok()).flatten(),
         Source::Shipped(shipped) => Some(shipped.text.to_owned()),
         Source::Stdin(bytes) => String::from_utf8(bytes.clone()).ok(),
     };
@@ -144,9 +146,9 @@ fn fixed(source: &Source, advice: &Advice) -> String {
 }
 
 /// The next step after a refuted run: the `advise` command for the same input.
-pub(crate) fn command(plan: &super::args::Plan) -> Vec<String> {
+pub(crate) fn advise_command(plan: &super::args::ScenarioArgs) -> Vec<String> {
     let mut words = ["rollproof", "advise"].map(str::to_owned).to_vec();
-    words.extend(super::plan::given(plan));
+    words.extend(super::plan::original_args(plan));
     let output = match super::plan::names_scenario(plan) {
         true => ["--apply", "fixed.toml"],
         false => ["--patch", "fixes/"],
@@ -157,7 +159,7 @@ pub(crate) fn command(plan: &super::args::Plan) -> Vec<String> {
 
 /// Suggests fixes for a refuted run, tested on its seed. Returns nothing for a run of more than `SHORT_RUN` events, to
 /// avoid a long wait. Errors are ignored, because the result is already final.
-pub(crate) fn next(plan: &Scenario, (seed, events): (u64, u64), terminal: &Terminal) -> Vec<String> {
+pub(crate) fn suggest_fixes(plan: &Scenario, (seed, events): (u64, u64), terminal: &Terminal) -> Vec<String> {
     if events > SHORT_RUN {
         return Vec::new();
     }

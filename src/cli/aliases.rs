@@ -80,7 +80,7 @@ mod tests {
     use clap::ValueEnum;
 
     use super::*;
-    use crate::cli::args::Kind;
+    use crate::cli::args::ListCategory;
     use crate::cli::catalogue;
 
     #[test]
@@ -92,7 +92,10 @@ mod tests {
             for alias in *aliases {
                 match scope {
                     Category => {
-                        assert_eq!(Kind::from_str(alias, false).expect(alias), Kind::from_str(real, false).expect(real))
+                        assert_eq!(
+                            ListCategory::from_str(alias, false).expect(alias),
+                            ListCategory::from_str(real, false).expect(real)
+                        )
                     }
                     Entry => assert_eq!(resolve(Entry, alias, &entries), Some(*real), "{alias}"),
                     Page => assert_eq!(resolve(Page, alias, &pages), Some(*real), "{alias}"),

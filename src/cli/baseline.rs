@@ -11,13 +11,13 @@ use rollproof::{BaselineError, BaselineFile, Proof, ProveOptions, Scenario};
 
 use super::args::Prove;
 use super::exit::{Exit, Failure};
-use super::files::{RunFolder, text};
+use super::files::{OutputDir, read_text};
 
 /// Width at which to wrap the error message, whose lists of fault kinds can be long.
-const COLUMNS: usize = 80;
+const ERROR_WIDTH: usize = 80;
 
 /// The report lines and exit code from checking or updating a baseline.
-pub(crate) struct Judged {
+pub(crate) struct BaselineOutcome {
     pub(crate) lines: Vec<String>,
     pub(crate) exit: Exit,
 }
@@ -26,10 +26,10 @@ pub(crate) struct Judged {
 ///
 /// # Errors
 /// If the file cannot be read or written, or its entry for this scenario was recorded with different options.
-pub(crate) fn ready(asked: &Prove, plan: &Scenario, ask: &ProveOptions) -> Result<(), Failure> {
+pub(crate) fn check_usable(asked: &Prove, plan: &Scenario, ask: &ProveOptions) -> Result<(), Failure> {
     let Some(file) = &asked.baseline else { return Ok(()) };
     if asked.update_baseline {
-        let folder = folder_of(file);
+        let folder = parent_dir(file);
         if !folder.is_dir() {
             return Err(Failure::output(file, &format!("directory `{}` does not exist", folder.display())));
         }
@@ -43,18 +43,18 @@ pub(crate) fn ready(asked: &Prove, plan: &Scenario, ask: &ProveOptions) -> Resul
 ///
 /// # Errors
 /// If the file cannot be read, or its entry for this scenario was recorded with different options.
-pub(crate) fn judge(file: &Path, proof: &Proof) -> Result<Judged, Failure> {
+pub(crate) fn compare(file: &Path, proof: &Proof) -> Result<BaselineOutcome, Failure> {
     let checked = read(file)?.check(proof).map_err(|error| unusable(file, &error))?;
     let regressions = checked.regressions.iter().map(|line| format!("regression: {line}"));
-    Ok(Judged { lines: regressions.chain(checked.notes).collect(), exit: checked.verdict.into() })
+    Ok(BaselineOutcome { lines: regressions.chain(checked.notes).collect(), exit: checked.verdict.into() })
 }
 
 /// Saves the result of a proof in the baseline file.
 ///
 /// # Errors
 /// If the file cannot be read or written.
-pub(crate) fn accept(file: &Path, proof: &Proof) -> Result<Judged, Failure> {
-    let folder = folder_of(file);
+pub(crate) fn update(file: &Path, proof: &Proof) -> Result<BaselineOutcome, Failure> {
+    let folder = parent_dir(file);
     // Hold the lock until the function returns, so that concurrent proofs do not lose each other's updates.
     let _held = hold(file).map_err(|error| Failure::output(file, &error))?;
     let mut baseline = if file.exists() { read(file)? } else { BaselineFile::default() };
@@ -64,18 +64,18 @@ pub(crate) fn accept(file: &Path, proof: &Proof) -> Result<Judged, Failure> {
     };
     baseline.accept(proof);
     let name = file.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
-    RunFolder::existing(folder).write(&name, json::render(&baseline).as_bytes())?;
-    Ok(Judged { lines: vec![line.to_owned()], exit: Exit::Holds })
+    OutputDir::existing(folder).write(&name, json::render(&baseline).as_bytes())?;
+    Ok(BaselineOutcome { lines: vec![line.to_owned()], exit: Exit::Holds })
 }
 
-fn folder_of(file: &Path) -> &Path {
+fn parent_dir(file: &Path) -> &Path {
     file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
 /// Blocks until the baseline's directory is locked. The file itself cannot be locked, because a write replaces it.
 #[cfg(unix)]
 fn hold(file: &Path) -> io::Result<File> {
-    let folder = File::open(folder_of(file))?;
+    let folder = File::open(parent_dir(file))?;
     folder.lock()?;
     Ok(folder)
 }
@@ -89,7 +89,7 @@ fn hold(file: &Path) -> io::Result<File> {
 
 fn read(file: &Path) -> Result<BaselineFile, Failure> {
     let help = "use --update-baseline to create the baseline from the current result";
-    let text = text(file).map_err(|why| file_error(file, &why, help))?;
+    let text = read_text(file).map_err(|why| file_error(file, &why, help))?;
     BaselineFile::from_json(&text).map_err(|error| unusable(file, &error))
 }
 
@@ -108,7 +108,7 @@ fn unusable(file: &Path, error: &BaselineError) -> Failure {
             let help = "  help: run `prove` with the options that the baseline was recorded with, or replace the \
                         baseline with --update-baseline";
             let lines = [head].into_iter().chain(differences.iter().map(|it| format!("  {it}"))).chain([help.into()]);
-            return Failure::Input(lines.flat_map(|line| broken(&line, COLUMNS)).collect::<Vec<_>>().join("\n"));
+            return Failure::Input(lines.flat_map(|line| broken(&line, ERROR_WIDTH)).collect::<Vec<_>>().join("\n"));
         }
     };
     file_error(file, &error.to_string(), help)

@@ -7,10 +7,10 @@ use rollproof::scenario::grid::{self, Request};
 use rollproof::{scenario, sim};
 use serde_json::json;
 
-use super::args::{Args, Check, Form};
+use super::args::{Args, Check, OutputFormat};
 use super::exit::{Exit, Failure};
 use super::plan::load;
-use super::run::failure;
+use super::run::run_failure;
 use super::terminal::Terminal;
 
 /// Loads the scenario and prints its static findings or, with `--resolved`, the scenario with all defaults filled in.
@@ -19,12 +19,12 @@ pub(crate) fn check(args: &Args, check: &Check, terminal: &mut Terminal) -> Resu
     if !plan.warnings.is_empty() {
         terminal.note(&format!("{:#}", plan.warnings));
     }
-    grid::expand(&plan, &Request::default()).map_err(super::compare::refusal)?;
+    grid::expand(&plan, &Request::default()).map_err(super::compare::validation_failure)?;
     // One seed is enough: whether the pods fit on the nodes hardly depends on the seed.
-    sim::Simulation::new(&plan, 1, false).map_err(|error| failure(&error, 1))?;
+    sim::Simulation::new(&plan, 1, false).map_err(|error| run_failure(&error, 1))?;
     if check.resolved {
         terminal.print(scenario::resolved(&plan))?;
-    } else if args.output == Form::Json {
+    } else if args.output == OutputFormat::Json {
         let warnings: Vec<&str> = plan.warnings.messages().collect();
         let scenario = json!({ "name": plan.name, "hash": plan.hash });
         let findings = checks::all(&plan);
@@ -37,7 +37,7 @@ pub(crate) fn check(args: &Args, check: &Check, terminal: &mut Terminal) -> Resu
         let findings = checks::all(&plan);
         let found = headline(plan.warnings.count(), findings_text::shared(&findings).len());
         terminal.print_line(&format!("{}: {found}", plan.name))?;
-        terminal.print(&findings_text::render_within(&findings, terminal.look().columns))?;
+        terminal.print(&findings_text::render_within(&findings, terminal.appearance().columns))?;
     }
     Ok(Exit::Holds)
 }
@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_headline_counts_what_was_found() {
+    fn headline_counts_warnings_and_findings() {
         assert_eq!(headline(0, 0), "no problems found");
         assert_eq!(headline(0, 1), "valid scenario, with 1 finding");
         assert_eq!(headline(2, 3), "valid scenario, with 2 warnings and 3 findings");

@@ -14,21 +14,21 @@ use rollproof::scenario::{Refused, Scenario};
 use rollproof::sim::MODEL_VERSION;
 use serde_json::json;
 
-use super::args::{Args, Compare, Plan};
-use super::exit::{Exit, Failure, failure};
-use super::files::{RunFolder, slug};
+use super::args::{Args, Compare, ScenarioArgs};
+use super::exit::{Exit, Failure, search_failure};
+use super::files::{OutputDir, slug};
 use super::journal::FileJournal;
-use super::part::{self, Joined};
 use super::plan::{self, Source};
-use super::progress::Told;
+use super::progress::StageProgress;
+use super::shard::{self, MergedShards};
 use super::terminal::Terminal;
-use super::{answer, index};
+use super::{index, output};
 
 /// The subdirectory that gets each variant's scenario.
-const VARIANTS: &str = "variants";
+const VARIANTS_DIR: &str = "variants";
 
 /// The variants to compare and the scenario they were derived from.
-struct Input {
+struct ComparisonInput {
     /// The scenario before it was varied.
     base: Scenario,
     grid: Grid,
@@ -44,39 +44,42 @@ pub(crate) fn compare(args: &Args, asked: &Compare, terminal: &mut Terminal) -> 
 pub(crate) fn compare_with(
     args: &Args,
     asked: &Compare,
-    shards: Option<Joined<Drawn>>,
+    shards: Option<MergedShards<Drawn>>,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
     let risk = risk_options(asked)?;
-    let Input { base, grid, variants } = match &shards {
+    let ComparisonInput { base, grid, variants } = match &shards {
         Some(shards) => from_shards(shards)?,
-        None => read(asked, terminal)?,
+        None => load_input(asked, terminal)?,
     };
-    let question = question(&base, &variants, asked);
-    let known = shards.map(|shards| shards.found(&question, terminal)).transpose()?;
+    let question = request_key(&base, &variants, asked);
+    let known = shards.map(|shards| shards.into_results(&question, terminal)).transpose()?;
     let name = format!("compare-{}", &blake3::hash(question.as_bytes()).to_hex()[..8]);
-    let name = part::folder_name(name, asked.shard);
-    let folder = RunFolder::prepare_search(&asked.out, &base.name, &base.hash, &name);
-    let mut journal = FileJournal::open(folder.as_ref().map(RunFolder::path), &question, asked.shard.is_some())?;
-    answer::warn(terminal, journal.kept());
-    journal.join(known.unwrap_or_default());
+    let name = shard::folder_name(name, asked.shard);
+    let folder = OutputDir::for_search(&asked.out, &base.name, &base.hash, &name);
+    let mut journal = FileJournal::open(folder.as_ref().map(OutputDir::path), &question, asked.shard.is_some())?;
+    output::warn_if_unwritable(terminal, journal.write_status());
+    journal.set_shard_results(known.unwrap_or_default());
     if journal.count() > 0 {
         terminal.note(&format!("resuming an earlier comparison; runs already completed: {}", journal.count()));
     }
     if let Some(part) = asked.shard {
         let runs = with_work(asked, terminal, &mut journal, |work| draw_part(&variants, asked.seeds, part, work))?;
         let plans: Vec<&Scenario> = std::iter::once(&base).chain(variants.iter().map(|one| &one.plan)).collect();
-        let note = part::Note { grid: Some(grid), ..part::Note::new(part, command(asked), &plans) };
-        return part::keep(&folder?, &note, &format!("{runs} runs"), terminal);
+        let note = shard::ShardMetadata {
+            grid: Some(grid),
+            ..shard::ShardMetadata::new(part, reproduce_command(asked), &plans)
+        };
+        return shard::finish(&folder?, &note, &format!("{runs} runs"), terminal);
     }
     let mut found = with_work(asked, terminal, &mut journal, |work| {
         compare_risks(&base, &variants, &grid, asked.seeds, asked.confidence, risk.as_ref(), work)
     })?;
     found.settings.clone_from(&asked.plan.overrides);
-    found.command = command(asked);
-    let written = journal.kept().and(folder).and_then(|folder| {
-        write(&folder, &found, asked)?;
-        index::keep(&asked.out)?;
+    found.command = reproduce_command(asked);
+    let written = journal.write_status().and(folder).and_then(|folder| {
+        write_reports(&folder, &found, asked)?;
+        index::update(&asked.out)?;
         let paths = asked.write.iter().map(|format| folder.path().join(format.file));
         for path in std::iter::once(folder.path().to_owned()).chain(paths) {
             terminal.note(&format!("written: {}", escaped(&path.to_string_lossy())));
@@ -84,7 +87,7 @@ pub(crate) fn compare_with(
         Ok(())
     });
     let page = |on: &Terminal| compare_text::within(&found, on.columns().unwrap_or_default(), on.color());
-    answer::show((args, terminal), &found, page, written)?;
+    output::print_result((args, terminal), &found, page, written)?;
     Ok(found.verdict().into())
 }
 
@@ -124,15 +127,15 @@ fn with_work<R>(
     journal: &mut FileJournal<Drawn>,
     run: impl FnOnce(&mut Work<'_>) -> Result<R, Failed>,
 ) -> Result<R, Failure> {
-    let bar = Told::new(terminal.shows_progress());
+    let bar = StageProgress::new(terminal.shows_progress());
     let progress = |what: &str, done, of| bar.set(what, done, of);
     let jobs = asked.jobs.unwrap_or_default() as usize;
     let stop = terminal.interrupt().flag();
-    run(&mut Work { jobs, progress: &progress, stop, over: &|| false, journal }).map_err(failure)
+    run(&mut Work { jobs, progress: &progress, stop, over: &|| false, journal }).map_err(search_failure)
 }
 
 /// Everything that the runs depend on, as one line of JSON.
-fn question(base: &Scenario, variants: &[Variant], asked: &Compare) -> String {
+fn request_key(base: &Scenario, variants: &[Variant], asked: &Compare) -> String {
     let plans: Vec<(&str, &str)> =
         variants.iter().map(|variant| (variant.name.as_str(), variant.plan.hash.as_str())).collect();
     let mut question = json!({
@@ -146,9 +149,9 @@ fn question(base: &Scenario, variants: &[Variant], asked: &Compare) -> String {
 }
 
 /// The words of the command that reproduces this comparison.
-fn command(asked: &Compare) -> Vec<String> {
+fn reproduce_command(asked: &Compare) -> Vec<String> {
     let mut words = vec!["rollproof".to_owned(), "compare".to_owned()];
-    words.extend(plan::given(&asked.plan));
+    words.extend(plan::original_args(&asked.plan));
     let mut option = |name: &str, value: String| {
         if !value.is_empty() {
             words.extend([name.to_owned(), value]);
@@ -170,18 +173,18 @@ fn command(asked: &Compare) -> Vec<String> {
 }
 
 /// Converts the validation errors of a scenario's variants into a command failure.
-pub(super) fn refusal(refused: Refused) -> Failure {
+pub(super) fn validation_failure(refused: Refused) -> Failure {
     Failure::Refused { text: format!("{refused:#}"), problems: refused.records() }
 }
 
-fn read(asked: &Compare, terminal: &Terminal) -> Result<Input, Failure> {
-    asked.strategies.iter().try_for_each(|name| plan::known_strategy(name))?;
+fn load_input(asked: &Compare, terminal: &Terminal) -> Result<ComparisonInput, Failure> {
+    asked.strategies.iter().try_for_each(|name| plan::check_strategy_name(name))?;
     let source = Source::of(&asked.plan, terminal)?;
     let mut request = Request::default();
     (request.strategies, request.vary, request.load) = (asked.strategies.clone(), asked.vary.clone(), asked.plan.load);
     // `--load` applies to the variants' own request rates, and `--strategies` takes precedence over `--strategy`.
     let strategy = asked.plan.strategy.clone().filter(|_| asked.strategies.is_empty());
-    let mut plan = Plan { load: None, strategy, ..asked.plan.clone() };
+    let mut plan = ScenarioArgs { load: None, strategy, ..asked.plan.clone() };
     let base = source.scenario(&plan).or_else(|failure| {
         // A setting that the scenario's own strategy rejects may be meant for the strategy of a variant.
         (request.strategy_settings, plan.overrides) = plan.overrides.drain(..).partition(|it| is_strategy_setting(it));
@@ -190,7 +193,7 @@ fn read(asked: &Compare, terminal: &Terminal) -> Result<Input, Failure> {
             false => source.scenario(&plan).map_err(|other| if asked.strategies.is_empty() { failure } else { other }),
         }
     })?;
-    let (grid, plans) = grid::expand(&base, &request).map_err(refusal)?;
+    let (grid, plans) = grid::expand(&base, &request).map_err(validation_failure)?;
     if plans.len() < 2 {
         let help = "choose what to compare with --strategies kops,gke-surge, with --vary app.web.replicas=2,4, or \
                     with [[variant]] tables in the scenario";
@@ -198,10 +201,10 @@ fn read(asked: &Compare, terminal: &Terminal) -> Result<Input, Failure> {
     }
     let variants = grid.cells.iter().zip(plans).map(|(cell, plan)| Variant { name: cell.name.clone(), plan }).collect();
     let base = match asked.plan.load {
-        Some(_) => source.scenario(&Plan { load: asked.plan.load, ..plan })?,
+        Some(_) => source.scenario(&ScenarioArgs { load: asked.plan.load, ..plan })?,
         None => base,
     };
-    Ok(Input { base, grid, variants })
+    Ok(ComparisonInput { base, grid, variants })
 }
 
 /// Whether an override sets a key in `[strategy]` other than the name.
@@ -210,17 +213,17 @@ fn is_strategy_setting(setting: &str) -> bool {
     path.starts_with("strategy.") && !matches!(path, "strategy.name" | "strategy.hops")
 }
 
-fn from_shards(shards: &Joined<Drawn>) -> Result<Input, Failure> {
-    let (base, plans) = shards.plans()?;
+fn from_shards(shards: &MergedShards<Drawn>) -> Result<ComparisonInput, Failure> {
+    let (base, plans) = shards.scenarios()?;
     // Shards of earlier releases have no grid, but their stored command options always list the variant names.
-    let question: serde_json::Value = serde_json::from_str(shards.question()).unwrap_or_default();
+    let question: serde_json::Value = serde_json::from_str(shards.request()).unwrap_or_default();
     let name = |index: usize| question["plans"][index][0].as_str().unwrap_or_default().to_owned();
     let variants = plans.iter().enumerate().map(|(index, plan)| Variant { name: name(index), plan: plan.clone() });
-    Ok(Input { base, grid: shards.grid().cloned().unwrap_or_default(), variants: variants.collect() })
+    Ok(ComparisonInput { base, grid: shards.grid().cloned().unwrap_or_default(), variants: variants.collect() })
 }
 
 /// Writes the files. `result.json` comes last, so that it exists only if all other files do.
-fn write(folder: &RunFolder, found: &Comparison, asked: &Compare) -> Result<(), Failure> {
+fn write_reports(folder: &OutputDir, found: &Comparison, asked: &Compare) -> Result<(), Failure> {
     let defect = |error: DrawError| Failure::Internal { message: error.to_string(), seed: None };
     let chart = |name: &str, svg: Result<String, DrawError>, png: Result<Vec<u8>, DrawError>| {
         folder.write(&format!("{name}.svg"), svg.map_err(defect)?.as_bytes())?;
@@ -235,7 +238,7 @@ fn write(folder: &RunFolder, found: &Comparison, asked: &Compare) -> Result<(), 
     if let Some(pictures) = Pictures::of_comparison(found) {
         chart("sweep", pictures.svg(), pictures.png())?;
     }
-    let variants = RunFolder::plain(folder.path(), VARIANTS)?;
+    let variants = OutputDir::create_subdir(folder.path(), VARIANTS_DIR)?;
     for (index, row) in found.rows.iter().enumerate() {
         variants.write(&format!("{:02}-{}.toml", index + 1, slug(&row.label)), row.document.as_bytes())?;
     }

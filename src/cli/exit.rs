@@ -96,7 +96,7 @@ impl Failure {
     }
 
     /// The failure as JSON: the exit code, the message and any validation errors with their locations.
-    pub(crate) fn json(&self) -> String {
+    pub(crate) fn to_json(&self) -> String {
         let problems = match self {
             Failure::Refused { problems, .. } => &problems[..],
             Failure::Input(_)
@@ -106,7 +106,7 @@ impl Failure {
             | Failure::Interrupted(_) => &[],
         };
         let mut failure = json!({
-            "schema": 1, "exit_code": self.exit() as u8, "error": self.to_string(), "problems": problems,
+            "schema": 1, "exit_code": self.exit_code() as u8, "error": self.to_string(), "problems": problems,
         });
         if let Failure::Output { result, .. } = self {
             result.iter().for_each(|(key, value)| failure[key] = value.clone());
@@ -115,7 +115,7 @@ impl Failure {
     }
 
     /// The exit code for this failure.
-    pub(crate) const fn exit(&self) -> Exit {
+    pub(crate) const fn exit_code(&self) -> Exit {
         match self {
             Failure::Input(_) | Failure::Refused { .. } => Exit::BadInput,
             Failure::Output { .. } => Exit::Unwritable,
@@ -150,7 +150,7 @@ impl fmt::Display for Failure {
 }
 
 /// Converts the error of a multi-run search into a command failure.
-pub(crate) fn failure(failed: Failed) -> Failure {
+pub(crate) fn search_failure(failed: Failed) -> Failure {
     match failed {
         Failed::Broken { why, never_healthy: true, .. } => {
             Failure::Input(format!("error: {}\n  help: {}", escaped(&why), NeverHealthy::fix_for(&why)))
@@ -171,7 +171,7 @@ pub(crate) fn failure(failed: Failed) -> Failure {
 }
 
 /// The error for an unknown name. Suggests `meant` if given, or else the command `where_to_look`.
-pub(crate) fn unknown(what: &str, name: &str, meant: Option<&str>, where_to_look: &str) -> Failure {
+pub(crate) fn unknown_name_error(what: &str, name: &str, meant: Option<&str>, where_to_look: &str) -> Failure {
     let help = match meant {
         Some(meant) => format!("did you mean `{meant}`?"),
         None => format!("run `{where_to_look}` to see the valid names"),
@@ -184,20 +184,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_way_to_end_has_its_documented_number() {
+    fn verdicts_and_failures_have_their_documented_exit_codes() {
         let number = |exit: Exit| exit as u8;
         assert_eq!(
             [Verdict::Holds, Verdict::Refuted, Verdict::Undecided].map(|verdict| number(verdict.into())),
             [0, 1, 3]
         );
-        assert_eq!(number(Failure::Input(String::new()).exit()), 2);
-        assert_eq!(number(Failure::output("x", &"full").exit()), 5);
-        assert_eq!(number(Failure::Internal { message: String::new(), seed: None }.exit()), 70);
-        assert_eq!(number(Failure::Interrupted(String::new()).exit()), 130);
+        assert_eq!(number(Failure::Input(String::new()).exit_code()), 2);
+        assert_eq!(number(Failure::output("x", &"full").exit_code()), 5);
+        assert_eq!(number(Failure::Internal { message: String::new(), seed: None }.exit_code()), 70);
+        assert_eq!(number(Failure::Interrupted(String::new()).exit_code()), 130);
     }
 
     #[test]
-    fn a_failure_names_its_path_and_its_seed_and_hides_no_escape() {
+    fn failure_message_has_path_and_seed_and_escapes_control_characters() {
         let told = Failure::output("out\u{1b}[2J/result.json", &"disk full").to_string();
         let first = told.lines().next();
         assert_eq!(first, Some("error: cannot write `out\\u{1b}[2J/result.json`: disk full"));
@@ -206,15 +206,15 @@ mod tests {
     }
 
     #[test]
-    fn a_broken_invariant_is_ours_and_a_cluster_that_was_never_healthy_is_not() {
+    fn failed_self_check_exits_70_and_never_healthy_cluster_exits_2() {
         let broken = |never_healthy| {
             let faults = vec![vec![("kind".to_owned(), "\"api-cut\"".to_owned())]];
-            failure(Failed::Broken { why: "two leaders".to_owned(), seed: 3, faults, never_healthy })
+            search_failure(Failed::Broken { why: "two leaders".to_owned(), seed: 3, faults, never_healthy })
         };
-        assert_eq!(broken(false).exit() as u8, 70);
+        assert_eq!(broken(false).exit_code() as u8, 70);
         assert!(broken(false).to_string().contains("seed 3") && broken(false).to_string().contains("api-cut"));
-        assert_eq!(broken(true).exit() as u8, 2);
-        assert_eq!(failure(Failed::Stopped).exit() as u8, 130);
-        assert_eq!(failure(Failed::Journal("full".to_owned())).exit() as u8, 5);
+        assert_eq!(broken(true).exit_code() as u8, 2);
+        assert_eq!(search_failure(Failed::Stopped).exit_code() as u8, 130);
+        assert_eq!(search_failure(Failed::Journal("full".to_owned())).exit_code() as u8, 5);
     }
 }

@@ -10,34 +10,41 @@ use rollproof::sim::outcome::LIMIT;
 use rollproof::{scenario, sim};
 use serde_json::{Value as Json, json};
 
-use super::args::{Args, Explain, Form};
+use super::args::{Args, Explain, OutputFormat};
 use super::exit::{Exit, Failure};
-use super::files::text;
-use super::run::failure;
+use super::files::read_text;
+use super::run::run_failure;
 use super::terminal::Terminal;
 
 /// Replays the run or counterexample saved in a result directory, and prints the events that led to each violation.
 pub(crate) fn explain(args: &Args, asked: &Explain, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let folder = if asked.result.is_dir() { asked.result.clone() } else { parent(&asked.result) };
     let result = read(&folder.join("result.json"))?;
-    let found: Json = serde_json::from_str(&result).map_err(|error| unusable(&folder, &error.to_string()))?;
+    let found: Json =
+        serde_json::from_str(&result).map_err(|error| invalid_result_error(&folder, &error.to_string()))?;
     let (file, at) = match found.get("counterexample") {
         Some(Json::Object(_)) => ("counterexample.toml", &found["counterexample"]),
         Some(_) => {
-            return Err(unusable(&folder, "this proof found no counterexample, so there is no failure to explain"));
+            return Err(invalid_result_error(
+                &folder,
+                "this proof found no counterexample, so there is no failure to explain",
+            ));
         }
         None => ("scenario.toml", &found),
     };
     let (Some(seed), Some(digest)) = (at["seed"].as_u64(), at["digest"].as_str()) else {
-        return Err(unusable(&folder, "result.json lacks the `seed` or `digest` field needed to replay the run"));
+        return Err(invalid_result_error(
+            &folder,
+            "result.json lacks the `seed` or `digest` field needed to replay the run",
+        ));
     };
     let plan = scenario::load(&folder.join(file), &[], None)
         .map_err(|refused| Failure::Refused { text: format!("{refused:#}"), problems: refused.records() })?;
     let watch = sim::Watch { trace: true, progress: None, stop: Some(terminal.interrupt().flag()) };
-    let finished = review::run(&plan, seed, watch).map_err(|error| failure(&error, seed))?;
+    let finished = review::run(&plan, seed, watch).map_err(|error| run_failure(&error, seed))?;
     if finished.outcome.digest != digest {
         let help = "the result was created by a different version of rollproof; run the scenario again";
-        return Err(unusable(
+        return Err(invalid_result_error(
             &folder,
             &format!("the replay has digest {}, but the saved result has {digest}: {help}", finished.outcome.digest),
         ));
@@ -57,8 +64,8 @@ pub(crate) fn explain(args: &Args, asked: &Explain, terminal: &mut Terminal) -> 
         })
         .collect();
     let page = match args.output {
-        Form::Text => explain_text::render(&finished.outcome, &chains, terminal.look()),
-        Form::Json => {
+        OutputFormat::Text => explain_text::render(&finished.outcome, &chains, terminal.appearance()),
+        OutputFormat::Json => {
             let step = |step: &rollproof::prove::explain::Step| json!({ "depth": step.depth, "text": step.text, "reference": step.reference });
             let chain = |(reason, steps): &(sim::outcome::Reason, Vec<_>)| {
                 let steps: Vec<Json> = steps.iter().map(step).collect();
@@ -81,10 +88,10 @@ fn parent(path: &Path) -> PathBuf {
 }
 
 fn read(path: &Path) -> Result<String, Failure> {
-    text(path).map_err(|why| unusable(path, &why))
+    read_text(path).map_err(|why| invalid_result_error(path, &why))
 }
 
-fn unusable(path: &Path, why: &str) -> Failure {
+fn invalid_result_error(path: &Path, why: &str) -> Failure {
     let help = "pass an output directory written by `rollproof run` or `rollproof prove`";
     Failure::Input(format!("error: `{}`: {}\n  help: {help}", escaped(&path.to_string_lossy()), escaped(why)))
 }

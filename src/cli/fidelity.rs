@@ -9,11 +9,11 @@ use rollproof::fidelity::{self, Failed, MEASURED, Work};
 use rollproof::report::safe::escaped;
 use rollproof::report::{fidelity_plot, fidelity_text, json};
 
-use super::answer;
 use super::args::{Args, Fidelity};
 use super::exit::{Exit, Failure};
-use super::files::{RunFolder, text};
-use super::progress::Counted;
+use super::files::{OutputDir, read_text};
+use super::output;
+use super::progress::CountProgress;
 use super::terminal::Terminal;
 
 /// Simulates the measured experiments, writes the result directory and prints the comparison.
@@ -23,11 +23,11 @@ pub(crate) fn fidelity(args: &Args, asked: &Fidelity, terminal: &mut Terminal) -
         let help = format!("valid experiments: {}", names.join(", "));
         return Err(Failure::unknown("experiment", only, &help));
     }
-    let mut lines = lines(&asked.measured).map_err(|unreadable| unusable(&unreadable))?;
+    let mut lines = read_measurements(&asked.measured).map_err(|unreadable| input_failure(&unreadable))?;
     lines.retain(|line| asked.only.as_ref().is_none_or(|only| line.experiment == *only));
-    let (cases, left_out) = fidelity::known_cases(lines).map_err(|unreadable| unusable(&unreadable))?;
+    let (cases, left_out) = fidelity::known_cases(lines).map_err(|unreadable| input_failure(&unreadable))?;
     if cases.is_empty() && !left_out.is_empty() {
-        return Err(unusable(&Unreadable(left_out)));
+        return Err(input_failure(&Unreadable(left_out)));
     }
     for problem in &left_out {
         terminal.note(&escaped(&format!("skipped measurement at {}: {}", problem.place, problem.what)));
@@ -39,22 +39,22 @@ pub(crate) fn fidelity(args: &Args, asked: &Fidelity, terminal: &mut Terminal) -
                 .to_owned(),
         ));
     }
-    let progress = Counted::new("simulating", terminal.shows_progress());
+    let progress = CountProgress::new("simulating", terminal.shows_progress());
     let jobs = asked.jobs.unwrap_or_default() as usize;
     let told = |done, of| progress.set(done, of);
     let stop = Some(terminal.interrupt().flag());
     let work = Work { seeds: asked.seeds, jobs, progress: &told, stop };
     // Include the built-in published reports only when neither `--measured` nor `--only` is given.
     let public = asked.measured.is_empty() && asked.only.is_none();
-    let found = fidelity::compare(&cases, public, work).map_err(failure)?;
+    let found = fidelity::compare(&cases, public, work).map_err(to_failure)?;
     drop(progress);
-    let written = RunFolder::plain(&asked.out, "fidelity").and_then(|folder| {
-        keep(&folder, &found)?;
+    let written = OutputDir::create_subdir(&asked.out, "fidelity").and_then(|folder| {
+        write_reports(&folder, &found)?;
         terminal.note(&format!("written: {}", escaped(&folder.path().to_string_lossy())));
         Ok(())
     });
-    let page = |on: &Terminal| fidelity_text::render(&found, on.look());
-    answer::show((args, terminal), &found, page, written)?;
+    let page = |on: &Terminal| fidelity_text::render(&found, on.appearance());
+    output::print_result((args, terminal), &found, page, written)?;
     Ok(match (found.fits, found.rows.judged) {
         (true, _) => Exit::Holds,
         (false, 0) => Exit::Undecided,
@@ -63,8 +63,8 @@ pub(crate) fn fidelity(args: &Args, asked: &Fidelity, terminal: &mut Terminal) -
 }
 
 /// Reads the measurements in `files`, or the built-in ones if `files` is empty.
-fn lines(files: &[std::path::PathBuf]) -> Result<Vec<Line>, Unreadable> {
-    let given = files.iter().map(|path| (name_of(path), text_of(path)));
+fn read_measurements(files: &[std::path::PathBuf]) -> Result<Vec<Line>, Unreadable> {
+    let given = files.iter().map(|path| (path_string(path), read_file(path)));
     let own = MEASURED.iter().map(|(name, text)| ((*name).to_owned(), Ok((*text).to_owned())));
     let texts: Vec<(String, Result<String, Problem>)> = if files.is_empty() { own.collect() } else { given.collect() };
     let (mut lines, mut problems) = (Vec::new(), Vec::new());
@@ -77,23 +77,23 @@ fn lines(files: &[std::path::PathBuf]) -> Result<Vec<Line>, Unreadable> {
     if problems.is_empty() { Ok(lines) } else { Err(Unreadable(problems)) }
 }
 
-fn name_of(path: &Path) -> String {
+fn path_string(path: &Path) -> String {
     path.to_string_lossy().into_owned()
 }
 
-fn text_of(path: &Path) -> Result<String, Problem> {
+fn read_file(path: &Path) -> Result<String, Problem> {
     let problem = |what: String| {
-        Problem::new(&name_of(path), what, "pass a readable file of measurements, with one JSON object per line")
+        Problem::new(&path_string(path), what, "pass a readable file of measurements, with one JSON object per line")
     };
-    text(path).map_err(problem)
+    read_text(path).map_err(problem)
 }
 
-fn unusable(unreadable: &Unreadable) -> Failure {
+fn input_failure(unreadable: &Unreadable) -> Failure {
     let safe: Vec<String> = unreadable.to_string().lines().map(|line| escaped(line).into_owned()).collect();
     Failure::Input(safe.join("\n"))
 }
 
-fn failure(failed: Failed) -> Failure {
+fn to_failure(failed: Failed) -> Failure {
     match failed {
         Failed::NoScenario { .. } => Failure::Input(format!("error: {failed}")),
         Failed::Broken { seed, .. } => Failure::Internal { message: failed.to_string(), seed: Some(seed) },
@@ -105,7 +105,7 @@ fn failure(failed: Failed) -> Failure {
 }
 
 /// Writes the charts and reports. `result.json` comes last, so that it exists only if all other files do.
-fn keep(folder: &RunFolder, found: &Found) -> Result<(), Failure> {
+fn write_reports(folder: &OutputDir, found: &Found) -> Result<(), Failure> {
     let defect = |error: fidelity_plot::DrawError| Failure::Internal { message: error.to_string(), seed: None };
     for family in &found.families {
         let svg = fidelity_plot::svg(family).map_err(defect)?;

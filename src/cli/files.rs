@@ -10,53 +10,53 @@ use rollproof::report::formats::{Format, Found, Origin};
 use super::exit::Failure;
 
 /// Maximum length in bytes of a directory name derived from a scenario name.
-const SLUG: usize = 60;
+const SLUG_MAX_LEN: usize = 60;
 
 /// An output directory whose files are written atomically.
 #[derive(Debug)]
-pub(crate) struct RunFolder {
+pub(crate) struct OutputDir {
     path: PathBuf,
 }
 
-impl RunFolder {
+impl OutputDir {
     /// Creates `out/<scenario>/<hash12>-seed<N>/` for a single run, and checks that it is writable.
     ///
     /// # Errors
     /// If a directory cannot be created or written to, or is a symbolic link.
-    pub(crate) fn prepare(out: &Path, scenario: &str, hash: &str, seed: u64) -> Result<RunFolder, Failure> {
+    pub(crate) fn for_run(out: &Path, scenario: &str, hash: &str, seed: u64) -> Result<OutputDir, Failure> {
         let hash: String = hash.chars().filter(char::is_ascii_alphanumeric).take(12).collect();
         let parent = out.join(slug(scenario));
         let path = parent.join(format!("{hash}-seed{seed}"));
-        RunFolder::made(out, &[&parent, &path])
+        OutputDir::create_nested(out, &[&parent, &path])
     }
 
     /// Creates `out/<scenario>/<hash12>-<name>/` for a proof or comparison, and checks that it is writable. `name`
     /// includes a hash of the options, so that different options get different directories.
     ///
     /// # Errors
-    /// See [`RunFolder::prepare`].
-    pub(crate) fn prepare_search(out: &Path, scenario: &str, hash: &str, name: &str) -> Result<RunFolder, Failure> {
+    /// See [`OutputDir::for_run`].
+    pub(crate) fn for_search(out: &Path, scenario: &str, hash: &str, name: &str) -> Result<OutputDir, Failure> {
         let hash: String = hash.chars().filter(char::is_ascii_alphanumeric).take(12).collect();
         let parent = out.join(slug(scenario));
         let path = parent.join(format!("{hash}-{}", slug(name)));
-        RunFolder::made(out, &[&parent, &path])
+        OutputDir::create_nested(out, &[&parent, &path])
     }
 
     /// Creates `out/<name>/` and checks that it is writable.
     ///
     /// # Errors
-    /// See [`RunFolder::prepare`].
-    pub(crate) fn plain(out: &Path, name: &str) -> Result<RunFolder, Failure> {
-        RunFolder::made(out, &[&out.join(slug(name))])
+    /// See [`OutputDir::for_run`].
+    pub(crate) fn create_subdir(out: &Path, name: &str) -> Result<OutputDir, Failure> {
+        OutputDir::create_nested(out, &[&out.join(slug(name))])
     }
 
     /// Wraps an existing directory without checking it.
-    pub(crate) fn existing(path: &Path) -> RunFolder {
-        RunFolder { path: path.to_owned() }
+    pub(crate) fn existing(path: &Path) -> OutputDir {
+        OutputDir { path: path.to_owned() }
     }
 
     /// Creates the nested `folders`, rejecting symbolic links, and returns the innermost after a test write.
-    fn made(out: &Path, folders: &[&PathBuf]) -> Result<RunFolder, Failure> {
+    fn create_nested(out: &Path, folders: &[&PathBuf]) -> Result<OutputDir, Failure> {
         fs::create_dir_all(out).map_err(|error| Failure::output(out, &error))?;
         for folder in folders {
             if folder.is_symlink() {
@@ -65,8 +65,8 @@ impl RunFolder {
             fs::create_dir_all(folder).map_err(|error| Failure::output(*folder, &error))?;
         }
         let path = folders.last().map_or_else(|| out.to_owned(), |last| last.to_path_buf());
-        let folder = RunFolder { path };
-        let (temp, file) = folder.temporary("result.json")?;
+        let folder = OutputDir { path };
+        let (temp, file) = folder.create_temp_file("result.json")?;
         drop(file);
         fs::remove_file(&temp).map_err(|error| Failure::output(temp, &error))?;
         Ok(folder)
@@ -81,23 +81,23 @@ impl RunFolder {
         self.write_with(name, |file| file.write_all(bytes))
     }
 
-    /// Like [`RunFolder::write`], but fails instead of replacing an existing file, even one that appears meanwhile.
+    /// Like [`OutputDir::write`], but fails instead of replacing an existing file, even one that appears meanwhile.
     pub(crate) fn create(&self, name: &str, bytes: &[u8]) -> Result<(), Failure> {
-        self.publish(name, |file| file.write_all(bytes), rename_exclusively)
+        self.write_atomically(name, |file| file.write_all(bytes), rename_exclusively)
     }
 
     fn write_with(&self, name: &str, fill: impl FnOnce(&mut File) -> io::Result<()>) -> Result<(), Failure> {
-        self.publish(name, fill, |temp, target| fs::rename(temp, target))
+        self.write_atomically(name, fill, |temp, target| fs::rename(temp, target))
     }
 
     /// Fills a temporary file and moves it into place with `rename`.
-    fn publish(
+    fn write_atomically(
         &self,
         name: &str,
         fill: impl FnOnce(&mut File) -> io::Result<()>,
         rename: fn(&Path, &Path) -> io::Result<()>,
     ) -> Result<(), Failure> {
-        let (temp, mut file) = self.temporary(name)?;
+        let (temp, mut file) = self.create_temp_file(name)?;
         let target = self.path.join(name);
         let written = fill(&mut file)
             .and_then(|()| file.flush())
@@ -112,7 +112,7 @@ impl RunFolder {
     }
 
     /// Creates a temporary file next to the target, so that the rename stays on one file system.
-    fn temporary(&self, name: &str) -> Result<(PathBuf, File), Failure> {
+    fn create_temp_file(&self, name: &str) -> Result<(PathBuf, File), Failure> {
         let temp = self.path.join(format!(".{name}.{}.tmp", std::process::id()));
         let create = || OpenOptions::new().write(true).create_new(true).open(&temp);
         let file = match create() {
@@ -153,7 +153,7 @@ pub(crate) fn is_taken(path: &Path) -> bool {
 }
 
 /// Reads a UTF-8 or UTF-16 text file and strips any byte order mark.
-pub(crate) fn text(path: &Path) -> Result<String, String> {
+pub(crate) fn read_text(path: &Path) -> Result<String, String> {
     let bytes = fs::read(path).map_err(|error| format!("cannot read the file: {error}"))?;
     let text = match (utf16(&bytes), no_text(&bytes)) {
         (Some(text), _) => text,
@@ -181,7 +181,7 @@ fn sync_folder(_: &Path) -> io::Result<()> {
 pub(crate) fn slug(name: &str) -> String {
     let mut slug = String::new();
     for c in name.chars() {
-        if slug.len() >= SLUG {
+        if slug.len() >= SLUG_MAX_LEN {
             break;
         }
         if c.is_ascii_alphanumeric() {
@@ -204,8 +204,8 @@ pub(crate) fn slug(name: &str) -> String {
 }
 
 /// Writes the report formats requested with `--write`.
-pub(crate) fn also(
-    folder: &RunFolder,
+pub(crate) fn write_extra_formats(
+    folder: &OutputDir,
     asked: &[&'static Format],
     found: Found<'_>,
     origin: Origin<'_>,
@@ -222,7 +222,7 @@ pub(crate) fn also(
 mod tests {
     use super::*;
 
-    fn names(folder: &Path) -> Vec<String> {
+    fn file_names(folder: &Path) -> Vec<String> {
         let mut names: Vec<String> = fs::read_dir(folder)
             .expect("it is there")
             .map(|entry| entry.expect("it can be read").file_name().to_string_lossy().into_owned())
@@ -232,9 +232,9 @@ mod tests {
     }
 
     #[test]
-    fn a_write_that_fails_leaves_what_was_there() {
+    fn failed_write_leaves_the_existing_file_unchanged() {
         let out = tempfile::tempdir().expect("there is room");
-        let run = RunFolder::prepare(out.path(), "book ch18", "3f9a52c07be14d88", 7).expect("it can be made");
+        let run = OutputDir::for_run(out.path(), "book ch18", "3f9a52c07be14d88", 7).expect("it can be made");
         assert!(run.path().ends_with("book-ch18/3f9a52c07be1-seed7"), "{:?}", run.path());
         run.write("result.json", b"first").expect("it can be written");
         let failed = run.write_with("result.json", |file| {
@@ -243,7 +243,7 @@ mod tests {
         });
         assert!(matches!(failed, Err(Failure::Output { ref path, .. }) if path.ends_with("result.json")), "{failed:?}");
         assert_eq!(fs::read(run.path().join("result.json")).expect("it is there"), b"first");
-        assert_eq!(names(run.path()), ["result.json"], "no temporary file is left");
+        assert_eq!(file_names(run.path()), ["result.json"], "no temporary file is left");
         run.write("result.json", b"second").expect("it can be written");
         assert_eq!(fs::read(run.path().join("result.json")).expect("it is there"), b"second");
     }
@@ -251,20 +251,20 @@ mod tests {
     #[test]
     fn create_never_replaces_a_file() {
         let out = tempfile::tempdir().expect("a temporary directory");
-        let folder = RunFolder::existing(out.path());
+        let folder = OutputDir::existing(out.path());
         folder.create("mine.toml", b"first").expect("the name is free");
         assert!(folder.create("mine.toml", b"second").is_err());
         assert_eq!(fs::read(out.path().join("mine.toml")).expect("the file exists"), b"first");
-        assert_eq!(names(out.path()), ["mine.toml"], "no temporary file is left");
+        assert_eq!(file_names(out.path()), ["mine.toml"], "no temporary file is left");
     }
 
     #[test]
-    fn text_is_read_as_editors_and_shells_save_it_and_what_is_none_is_named() {
+    fn read_text_accepts_bom_and_utf16_and_rejects_binary_files() {
         let folder = tempfile::tempdir().expect("there is room");
         let file = folder.path().join("x.json");
         let read = |bytes: &[u8]| {
             fs::write(&file, bytes).expect("it can be written");
-            text(&file)
+            read_text(&file)
         };
         assert_eq!(read(b"\xef\xbb\xbf{}").as_deref(), Ok("{}"));
         assert_eq!(read(b"{}").as_deref(), Ok("{}"));
@@ -274,11 +274,11 @@ mod tests {
     }
 
     #[test]
-    fn an_output_folder_that_cannot_be_made_names_its_path() {
+    fn error_for_uncreatable_output_directory_names_its_path() {
         let out = tempfile::tempdir().expect("there is room");
         let file = out.path().join("file");
         fs::write(&file, b"").expect("it can be written");
-        let failed = RunFolder::prepare(&file, "a", "b", 1).expect_err("a file is no folder");
+        let failed = OutputDir::for_run(&file, "a", "b", 1).expect_err("a file is no folder");
         assert!(failed.to_string().contains("file"), "{failed}");
     }
 
@@ -287,15 +287,15 @@ mod tests {
     fn a_symbolic_link_is_not_followed_out_of_the_output_folder() {
         let (out, elsewhere) = (tempfile::tempdir().expect("room"), tempfile::tempdir().expect("room"));
         std::os::unix::fs::symlink(elsewhere.path(), out.path().join("plan")).expect("links work");
-        assert!(RunFolder::prepare(out.path(), "plan", "abc", 1).is_err());
-        assert_eq!(names(elsewhere.path()), Vec::<String>::new());
+        assert!(OutputDir::for_run(out.path(), "plan", "abc", 1).is_err());
+        assert_eq!(file_names(elsewhere.path()), Vec::<String>::new());
     }
 
     #[test]
-    fn names_of_folders_are_tame_whatever_the_scenario_is_called() {
+    fn slug_is_a_safe_directory_name_for_any_scenario_name() {
         let slugs = ["../../etc/passwd", "\u{1b}[31m", "", "..", "NUL", "Größe 3", "a\u{202e}b", "com1"].map(slug);
         let tame = ["etc-passwd", "31m", "scenario", "scenario", "nul-scenario", "gr-e-3", "a-b", "com1-scenario"];
         assert_eq!(slugs, tame);
-        assert_eq!(slug(&"x".repeat(500)).len(), SLUG);
+        assert_eq!(slug(&"x".repeat(500)).len(), SLUG_MAX_LEN);
     }
 }

@@ -5,7 +5,7 @@ use rollproof::report::formats::reproduce;
 use rollproof::report::json;
 use rollproof::scenario;
 
-use super::args::{Args, Form, Import};
+use super::args::{Args, Import, OutputFormat};
 use super::exit::{Exit, Failure};
 use super::manifests;
 use super::stdin;
@@ -14,16 +14,16 @@ use super::terminal::Terminal;
 /// Imports the manifests, prints the scenario, and validates it as any other command would.
 pub(crate) fn import(args: &Args, asked: &Import, terminal: &mut Terminal) -> Result<Exit, Failure> {
     if asked.print_command {
-        let command = gather_command(asked, terminal)?;
+        let command = kubectl_export_command(asked, terminal)?;
         terminal.print(&format!("{command}\n"))?;
         return Ok(Exit::Holds);
     }
-    let imported = read(asked, terminal)?;
+    let imported = import_manifests(asked, terminal)?;
     imported.messages.iter().for_each(|message| terminal.note(&message.to_string()));
     terminal.note(&imported.summary());
     match args.output {
-        Form::Text => terminal.print(&imported.scenario)?,
-        Form::Json => terminal.print(&json::render(&imported.json()))?,
+        OutputFormat::Text => terminal.print(&imported.scenario)?,
+        OutputFormat::Json => terminal.print(&json::render(&imported.json()))?,
     }
     // Validate after printing: error locations refer to the printed text, which the user may want to fix.
     match scenario::parse("<imported>", &imported.scenario, &[], None) {
@@ -39,13 +39,13 @@ pub(crate) fn import(args: &Args, asked: &Import, terminal: &mut Terminal) -> Re
     Ok(Exit::Holds)
 }
 
-fn gather_command(asked: &Import, terminal: &Terminal) -> Result<String, Failure> {
+fn kubectl_export_command(asked: &Import, terminal: &Terminal) -> Result<String, Failure> {
     let Some(context) = &asked.sources.context else { return Ok(GATHER.to_owned()) };
     let words = import::gather_command(context, terminal.interrupt().flag());
-    words.map(|words| reproduce(&words)).map_err(|error| manifests::failure(&error, terminal))
+    words.map(|words| reproduce(&words)).map_err(|error| manifests::to_failure(&error, terminal))
 }
 
-fn read(asked: &Import, terminal: &Terminal) -> Result<Imported, Failure> {
+fn import_manifests(asked: &Import, terminal: &Terminal) -> Result<Imported, Failure> {
     let paths: Vec<_> = asked.paths.iter().chain(&asked.filename).cloned().collect();
     let bytes = if paths.iter().any(|path| path.as_os_str() == "-") { stdin::read(terminal)? } else { Vec::new() };
     let wanted = Wanted {

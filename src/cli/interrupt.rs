@@ -11,7 +11,7 @@ pub(crate) struct Interrupt(Arc<AtomicBool>);
 
 impl Interrupt {
     /// Installs the handler for SIGINT, or Ctrl-C on Windows. If that fails, the signal ends the process as usual.
-    pub(crate) fn listen() -> Interrupt {
+    pub(crate) fn install() -> Interrupt {
         let interrupt = Interrupt::default();
         let heard = Arc::clone(&interrupt.0);
         let handler = move || {
@@ -25,7 +25,7 @@ impl Interrupt {
     }
 
     /// Whether the user has pressed Ctrl-C.
-    pub(crate) fn happened(&self) -> bool {
+    pub(crate) fn is_set(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }
 

@@ -44,8 +44,8 @@ impl<T: DeserializeOwned + Serialize> FileJournal<T> {
                 return Err(Failure::output(path, &"the path is a symbolic link, which rollproof does not follow"));
             }
             let sound;
-            (known, sound) = read(&std::fs::read_to_string(&path).unwrap_or_default(), asked);
-            let file = cut_to(&path, sound, asked).map_err(|error| Failure::output(&path, &error))?;
+            (known, sound) = parse_journal(&std::fs::read_to_string(&path).unwrap_or_default(), asked);
+            let file = open_truncated(&path, sound, asked).map_err(|error| Failure::output(&path, &error))?;
             Ok((file, path))
         });
         match file {
@@ -58,7 +58,7 @@ impl<T: DeserializeOwned + Serialize> FileJournal<T> {
     ///
     /// # Errors
     /// The error that stopped journaling.
-    pub(crate) fn kept(&self) -> Result<(), Failure> {
+    pub(crate) fn write_status(&self) -> Result<(), Failure> {
         self.file.as_ref().map(drop).map_err(Failure::clone)
     }
 
@@ -73,7 +73,7 @@ impl<T: DeserializeOwned + Serialize> FileJournal<T> {
     }
 
     /// Makes the results of shards of the same request available for lookup.
-    pub(crate) fn join(&mut self, others: BTreeMap<String, T>) {
+    pub(crate) fn set_shard_results(&mut self, others: BTreeMap<String, T>) {
         self.joined = others;
     }
 
@@ -84,34 +84,34 @@ impl<T: DeserializeOwned + Serialize> FileJournal<T> {
 }
 
 /// The request recorded in the journal in `folder`, or `None` if there is no journal.
-pub(crate) fn question_in(folder: &Path) -> Option<String> {
+pub(crate) fn read_request(folder: &Path) -> Option<String> {
     let mut line = String::new();
     BufReader::new(File::open(folder.join(JOURNAL_FILE)).ok()?).read_line(&mut line).ok()?;
     line.strip_suffix('\n').map(str::to_owned)
 }
 
 /// The completed batches or runs in the journal in `folder`.
-pub(crate) fn found_in<T: DeserializeOwned>(folder: &Path) -> BTreeMap<String, T> {
+pub(crate) fn read_entries<T: DeserializeOwned>(folder: &Path) -> BTreeMap<String, T> {
     let text = std::fs::read_to_string(folder.join(JOURNAL_FILE)).unwrap_or_default();
     let asked = text.lines().next().unwrap_or_default();
-    read(&text, asked).0
+    parse_journal(&text, asked).0
 }
 
 /// Parses a journal, and returns its entries and the length in bytes of its valid prefix.
-fn read<T: DeserializeOwned>(text: &str, asked: &str) -> (BTreeMap<String, T>, usize) {
+fn parse_journal<T: DeserializeOwned>(text: &str, asked: &str) -> (BTreeMap<String, T>, usize) {
     let mut known = BTreeMap::new();
     let mut lines = text.split_inclusive('\n');
     let Some(head) = lines.next().filter(|head| head.strip_suffix('\n') == Some(asked)) else { return (known, 0) };
     let mut sound = head.len();
     for line in lines {
-        let Some((name, found)) = line.strip_suffix('\n').and_then(finished) else { break };
+        let Some((name, found)) = line.strip_suffix('\n').and_then(parse_line) else { break };
         known.insert(name, found);
         sound += line.len();
     }
     (known, sound)
 }
 
-fn finished<T: DeserializeOwned>(line: &str) -> Option<(String, T)> {
+fn parse_line<T: DeserializeOwned>(line: &str) -> Option<(String, T)> {
     let (sum, text) = line.split_once(' ')?;
     (sum == checksum(text)).then_some(())?;
     serde_json::from_str(text).ok()
@@ -132,7 +132,7 @@ fn append(mut file: &File, name: &str, found: &impl Serialize) -> std::io::Resul
 
 /// Opens the journal for appending, truncated to `sound` bytes. Writes `asked` as the first line if that leaves it
 /// empty.
-fn cut_to(path: &Path, sound: usize, asked: &str) -> std::io::Result<File> {
+fn open_truncated(path: &Path, sound: usize, asked: &str) -> std::io::Result<File> {
     let mut file = OpenOptions::new().create(true).truncate(false).write(true).open(path)?;
     file.set_len(sound as u64)?;
     std::io::Seek::seek(&mut file, std::io::SeekFrom::End(0))?;
@@ -199,16 +199,16 @@ impl Journal for FileJournal<Drawn> {
 mod tests {
     use super::*;
 
-    fn kept(folder: &Path, runs: u64) {
+    fn append_batch(folder: &Path, runs: u64) {
         let mut journal = FileJournal::<StoredBatch>::open(Ok(folder), "{}", true).expect("it opens");
         journal.keep(&format!("batch/{runs}"), &Tally { runs, ..Tally::default() }).expect("it is written");
     }
 
     #[test]
-    fn batches_are_found_again_and_a_torn_line_is_left_out() {
+    fn reopened_journal_restores_batches_and_drops_a_truncated_line() {
         let folder = tempfile::tempdir().expect("there is room");
-        kept(folder.path(), 1);
-        kept(folder.path(), 2);
+        append_batch(folder.path(), 1);
+        append_batch(folder.path(), 2);
         let path = folder.path().join(JOURNAL_FILE);
         let whole = std::fs::read(&path).expect("it is there");
         std::fs::write(&path, &whole[..whole.len() - 3]).expect("it can be cut");
@@ -216,14 +216,14 @@ mod tests {
         assert_eq!(journal.known("batch/1").map(|tally| tally.runs), Some(1));
         assert_eq!(journal.known("batch/2"), None);
         drop(journal);
-        kept(folder.path(), 2);
+        append_batch(folder.path(), 2);
         assert_eq!(std::fs::read(&path).expect("it is there"), whole);
     }
 
     #[test]
-    fn another_question_begins_anew() {
+    fn different_request_starts_an_empty_journal() {
         let folder = tempfile::tempdir().expect("there is room");
-        kept(folder.path(), 1);
+        append_batch(folder.path(), 1);
         let other = FileJournal::<StoredBatch>::open(Ok(folder.path()), "{\"faults\":2}", true).expect("it opens");
         assert_eq!(other.count(), 0);
     }

@@ -9,20 +9,20 @@ use rollproof::report::safe::escaped;
 use rollproof::report::{json, lab_json, lab_text};
 use rollproof::scenario::{self, Scenario};
 
-use super::args::{Args, Form, LabAction, Labs};
-use super::class;
-use super::exit::{Exit, Failure, failure};
-use super::files::{RunFolder, is_taken};
+use super::args::{Args, LabAction, Labs, OutputFormat};
+use super::exit::{Exit, Failure, search_failure};
+use super::files::{OutputDir, is_taken};
+use super::lab_status;
 use super::terminal::Terminal;
 
 /// The scenario file that the student edits in a lab directory.
-pub(super) const PLAN: &str = "plan.toml";
-const ANSWERS: &str = "answers.toml";
+pub(super) const SCENARIO_FILE: &str = "plan.toml";
+const ANSWERS_FILE: &str = "answers.toml";
 /// The file that records how many hints the student has seen.
-const HINTS: &str = ".hints";
+const HINT_COUNT_FILE: &str = ".hints";
 
 /// The loaded contents of a student's lab directory.
-pub(super) struct Desk {
+pub(super) struct LabDir {
     dir: PathBuf,
     number: usize,
     lab: &'static Lab,
@@ -36,52 +36,52 @@ pub(crate) fn lab(args: &Args, asked: &Labs, terminal: &mut Terminal) -> Result<
     let form = args.output;
     match &asked.action {
         None => match form {
-            Form::Text => terminal.print(&lab_text::list(terminal.look()))?,
-            Form::Json => terminal.print(&json::render(&lab_json::list()))?,
+            OutputFormat::Text => terminal.print(&lab_text::list(terminal.appearance()))?,
+            OutputFormat::Json => terminal.print(&json::render(&lab_json::list()))?,
         },
         Some(LabAction::Start { number, dir }) => start(*number, dir, form, terminal)?,
-        Some(LabAction::Check { dir }) => return check(&Desk::at(dir)?, form, terminal),
-        Some(LabAction::Hint { dir }) => hint(&Desk::at(dir)?, form, terminal)?,
-        Some(LabAction::Status { dir, csv }) => class::status(dir, *csv, form, terminal)?,
-        Some(LabAction::Answers { number }) => return answers(*number, form, terminal),
+        Some(LabAction::Check { dir }) => return check(&LabDir::load(dir)?, form, terminal),
+        Some(LabAction::Hint { dir }) => show_hint(&LabDir::load(dir)?, form, terminal)?,
+        Some(LabAction::Status { dir, csv }) => lab_status::status(dir, *csv, form, terminal)?,
+        Some(LabAction::Answers { number }) => return show_solutions(*number, form, terminal),
     }
     Ok(Exit::Holds)
 }
 
-fn find(number: usize) -> Result<(usize, &'static Lab), Failure> {
+fn find_lab(number: usize) -> Result<(usize, &'static Lab), Failure> {
     let none =
         || Failure::Input(format!("error: there is no lab {number}\n  help: run `rollproof lab` to list the labs"));
     lab::find(number).map(|lab| (number, lab)).ok_or_else(none)
 }
 
-fn start(number: usize, dir: &Path, form: Form, terminal: &mut Terminal) -> Result<(), Failure> {
-    let (number, lab) = find(number)?;
+fn start(number: usize, dir: &Path, form: OutputFormat, terminal: &mut Terminal) -> Result<(), Failure> {
+    let (number, lab) = find_lab(number)?;
     // A student's work is never written over.
-    if let Some(there) = [PLAN, ANSWERS].into_iter().find(|file| is_taken(&dir.join(file))) {
+    if let Some(there) = [SCENARIO_FILE, ANSWERS_FILE].into_iter().find(|file| is_taken(&dir.join(file))) {
         let shown = dir.join(there);
         let help = "help: choose another directory, or delete that file to restart the lab";
         return Err(Failure::Input(format!("error: `{}` already exists\n  {help}", escaped(&shown.to_string_lossy()))));
     }
     fs::create_dir_all(dir).map_err(|error| Failure::output(dir, &error))?;
-    let folder = RunFolder::existing(dir);
-    folder.create(PLAN, lab.start.as_bytes())?;
+    let folder = OutputDir::existing(dir);
+    folder.create(SCENARIO_FILE, lab.start.as_bytes())?;
     if let Some(answers) = lab.answers() {
-        folder.create(ANSWERS, answers.as_bytes())?;
+        folder.create(ANSWERS_FILE, answers.as_bytes())?;
     }
-    let edit = if lab.questions.is_empty() { PLAN } else { ANSWERS };
-    let (look, shown) = (terminal.look(), dir.to_string_lossy());
+    let edit = if lab.questions.is_empty() { SCENARIO_FILE } else { ANSWERS_FILE };
+    let (look, shown) = (terminal.appearance(), dir.to_string_lossy());
     terminal.print(&match form {
-        Form::Text => lab_text::begin((number, lab), &shown, edit, look),
-        Form::Json => json::render(&lab_json::begin((number, lab), &dir.join(edit).to_string_lossy())),
+        OutputFormat::Text => lab_text::begin((number, lab), &shown, edit, look),
+        OutputFormat::Json => json::render(&lab_json::begin((number, lab), &dir.join(edit).to_string_lossy())),
     })
 }
 
-fn check(desk: &Desk, form: Form, terminal: &mut Terminal) -> Result<Exit, Failure> {
-    let checked = desk.checked(terminal).map_err(failure)?;
-    let (shown, look) = (desk.dir.to_string_lossy(), terminal.look());
+fn check(desk: &LabDir, form: OutputFormat, terminal: &mut Terminal) -> Result<Exit, Failure> {
+    let checked = desk.check(terminal).map_err(search_failure)?;
+    let (shown, look) = (desk.dir.to_string_lossy(), terminal.appearance());
     terminal.print(&match form {
-        Form::Text => lab_text::checked((desk.number, desk.lab), &checked, &shown, look),
-        Form::Json => json::render(&lab_json::checked((desk.number, desk.lab), &checked)),
+        OutputFormat::Text => lab_text::checked((desk.number, desk.lab), &checked, &shown, look),
+        OutputFormat::Json => json::render(&lab_json::checked((desk.number, desk.lab), &checked)),
     })?;
     Ok(match checked {
         Checked::Passed => Exit::Holds,
@@ -89,45 +89,46 @@ fn check(desk: &Desk, form: Form, terminal: &mut Terminal) -> Result<Exit, Failu
     })
 }
 
-fn hint(desk: &Desk, form: Form, terminal: &mut Terminal) -> Result<(), Failure> {
+fn show_hint(desk: &LabDir, form: OutputFormat, terminal: &mut Terminal) -> Result<(), Failure> {
     let hints = desk.lab.hints;
     // Repeat the last hint once all have been shown.
     let next = hints_given(&desk.dir).min(hints.len().saturating_sub(1));
     if let Some(hint) = hints.get(next) {
         terminal.print(&match form {
-            Form::Text => lab_text::hint((next + 1, hints.len()), hint, terminal.look()),
-            Form::Json => json::render(&lab_json::hint((next + 1, hints.len()), hint)),
+            OutputFormat::Text => lab_text::hint((next + 1, hints.len()), hint, terminal.appearance()),
+            OutputFormat::Json => json::render(&lab_json::hint((next + 1, hints.len()), hint)),
         })?;
     }
-    RunFolder::existing(&desk.dir).write(HINTS, format!("{}\n", next + 1).as_bytes())
+    OutputDir::existing(&desk.dir).write(HINT_COUNT_FILE, format!("{}\n", next + 1).as_bytes())
 }
 
 /// Tests and prints the reference solutions. Exits 1 if any solution fails.
-fn answers(number: Option<usize>, form: Form, terminal: &mut Terminal) -> Result<Exit, Failure> {
+fn show_solutions(number: Option<usize>, form: OutputFormat, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let labs = match number {
-        Some(number) => vec![find(number)?],
+        Some(number) => vec![find_lab(number)?],
         None => lab::CATALOG.iter().enumerate().map(|(place, lab)| (place + 1, *lab)).collect(),
     };
     let mut tried = Vec::new();
     for (number, lab) in labs {
-        let passes = matches!(lab::own_answer(lab, terminal.interrupt().flag()).map_err(failure)?, Checked::Passed);
+        let passes =
+            matches!(lab::own_answer(lab, terminal.interrupt().flag()).map_err(search_failure)?, Checked::Passed);
         tried.push(((number, lab), passes));
     }
     terminal.print(&match form {
-        Form::Text => lab_text::answers(&tried, terminal.look()),
-        Form::Json => json::render(&lab_json::answers(&tried)),
+        OutputFormat::Text => lab_text::answers(&tried, terminal.appearance()),
+        OutputFormat::Json => json::render(&lab_json::answers(&tried)),
     })?;
     Ok(if tried.iter().all(|(_, passes)| *passes) { Exit::Holds } else { Exit::Refuted })
 }
 
 fn hints_given(dir: &Path) -> usize {
-    fs::read_to_string(dir.join(HINTS)).ok().and_then(|given| given.trim().parse().ok()).unwrap_or(0)
+    fs::read_to_string(dir.join(HINT_COUNT_FILE)).ok().and_then(|given| given.trim().parse().ok()).unwrap_or(0)
 }
 
-impl Desk {
+impl LabDir {
     /// Loads the student's scenario and answers from `dir`, and identifies the lab by the scenario's name.
-    pub(super) fn at(dir: &Path) -> Result<Desk, Failure> {
-        let path = dir.join(PLAN);
+    pub(super) fn load(dir: &Path) -> Result<LabDir, Failure> {
+        let path = dir.join(SCENARIO_FILE);
         let shown = path.to_string_lossy();
         let text = fs::read_to_string(&path).map_err(|error| {
             let help = "help: run `rollproof lab start N DIR` to create the lab's files";
@@ -142,23 +143,23 @@ impl Desk {
                 escaped(&shown)
             ))
         })?;
-        let answers = if lab.questions.is_empty() { String::new() } else { given(&dir.join(ANSWERS))? };
-        Ok(Desk { dir: dir.to_owned(), number, lab, text, plan, answers })
+        let answers = if lab.questions.is_empty() { String::new() } else { read_answers(&dir.join(ANSWERS_FILE))? };
+        Ok(LabDir { dir: dir.to_owned(), number, lab, text, plan, answers })
     }
 
     /// Checks the student's current solution.
-    pub(super) fn checked(&self, terminal: &Terminal) -> Result<Checked, rollproof::prove::Failed> {
+    pub(super) fn check(&self, terminal: &Terminal) -> Result<Checked, rollproof::prove::Failed> {
         lab::check(self.lab, (&self.text, &self.plan), &self.answers, terminal.interrupt().flag())
     }
 
     /// The number of hints that the student has seen.
-    pub(super) fn hints(&self) -> usize {
+    pub(super) fn hints_used(&self) -> usize {
         hints_given(&self.dir).min(self.lab.hints.len())
     }
 }
 
 /// Reads and validates the student's answers file. Returns an empty string if it does not exist.
-fn given(path: &Path) -> Result<String, Failure> {
+fn read_answers(path: &Path) -> Result<String, Failure> {
     let shown = path.to_string_lossy();
     let answers = match fs::read_to_string(path) {
         Ok(answers) => answers,

@@ -5,12 +5,12 @@ use std::path::PathBuf;
 use rollproof::import::{Files, Input, Unusable};
 use rollproof::report::safe::escaped;
 
-use super::args::Sources;
+use super::args::ManifestSources;
 use super::exit::Failure;
 use super::terminal::Terminal;
 
 /// The input that these arguments and options select.
-pub(crate) fn input(paths: Vec<PathBuf>, sources: &Sources) -> Input {
+pub(crate) fn input(paths: Vec<PathBuf>, sources: &ManifestSources) -> Input {
     let mut input = Input::default();
     (input.paths, input.context, input.render) = (paths, sources.context.clone(), sources.render);
     input.facts.clone_from(&sources.facts);
@@ -25,7 +25,7 @@ pub(crate) fn read(input: &Input, mut stdin: &[u8], terminal: &Terminal) -> Resu
     if let Some(context) = &input.context {
         terminal.note(&format!("reading the cluster of context `{}` with kubectl", escaped(context)));
     }
-    let files = input.read(&mut stdin, terminal.interrupt().flag()).map_err(|error| failure(&error, terminal))?;
+    let files = input.read(&mut stdin, terminal.interrupt().flag()).map_err(|error| to_failure(&error, terminal))?;
     if let Some(role) = files.cluster_role() {
         let role: Vec<_> = role.lines().map(escaped).collect();
         terminal.note(&format!(
@@ -37,15 +37,15 @@ pub(crate) fn read(input: &Input, mut stdin: &[u8], terminal: &Terminal) -> Resu
 }
 
 /// Converts a read error. Ctrl-C also kills kubectl, kustomize and helm, which is reported as an interruption.
-pub(crate) fn failure(error: &Unusable, terminal: &Terminal) -> Failure {
-    match terminal.interrupt().happened() {
+pub(crate) fn to_failure(error: &Unusable, terminal: &Terminal) -> Failure {
+    match terminal.interrupt().is_set() {
         true => Failure::Interrupted("stopped while reading the input".to_owned()),
         false => Failure::Input(error.to_string()),
     }
 }
 
 /// The options that select these sources in another command.
-pub(crate) fn words(sources: &Sources) -> Vec<String> {
+pub(crate) fn source_args(sources: &ManifestSources) -> Vec<String> {
     let context = sources.context.iter().flat_map(|name| ["--context".to_owned(), name.clone()]);
     let facts = sources.facts.iter().flat_map(|path| ["--facts".to_owned(), path.to_string_lossy().into_owned()]);
     context.chain(sources.render.then(|| "--render".to_owned())).chain(facts).collect()

@@ -11,13 +11,13 @@ use rollproof::report::safe::escaped;
 use super::args::{self, Args, Command, Merge};
 use super::compare::compare_with;
 use super::exit::{Exit, Failure};
-use super::part::{self, Found, Joined, NOTE, differing};
 use super::prove::prove_with;
+use super::shard::{self, CompletedShard, METADATA_FILE, MergedShards, describe_difference};
 use super::terminal::Terminal;
 
 /// Checks that the shards are complete and belong together, then resumes their command from their results.
 pub(crate) fn merge(args: &Args, asked: &Merge, terminal: &mut Terminal) -> Result<Exit, Failure> {
-    let parts = part::find(&asked.parts)?;
+    let parts = shard::find(&asked.parts)?;
     let Some(first) = parts.first() else {
         let help = "pass the --out directories of `rollproof prove --shard K/N` or `rollproof compare --shard K/N`";
         return Err(Failure::Input(format!(
@@ -25,23 +25,23 @@ pub(crate) fn merge(args: &Args, asked: &Merge, terminal: &mut Terminal) -> Resu
         )));
     };
     if let Some(other) = parts.iter().find(|part| part.question != first.question || part.note.of != first.note.of) {
-        return Err(Failure::Input(mixed(first, other)));
+        return Err(Failure::Input(mismatch_error(first, other)));
     }
-    if let Some(missing) = missing(&parts) {
+    if let Some(missing) = missing_shards_error(&parts) {
         return Err(Failure::Input(missing));
     }
     let mut words = first.note.words.clone();
     words.extend(["--out".to_owned(), asked.out.to_string_lossy().into_owned()]);
     words.extend(asked.jobs.map(|jobs| format!("--jobs={jobs}")));
     match args::parse_stored(words).map(|stored| stored.command) {
-        Ok(Command::Prove(prove)) => prove_with(args, &prove, Some(Joined::of(&parts)?), terminal),
-        Ok(Command::Compare(compare)) => compare_with(args, &compare, Some(Joined::of(&parts)?), terminal),
-        Ok(_) | Err(_) => Err(part::unusable(&first.folder.join(NOTE))),
+        Ok(Command::Prove(prove)) => prove_with(args, &prove, Some(MergedShards::of(&parts)?), terminal),
+        Ok(Command::Compare(compare)) => compare_with(args, &compare, Some(MergedShards::of(&parts)?), terminal),
+        Ok(_) | Err(_) => Err(shard::damaged_file_error(&first.folder.join(METADATA_FILE))),
     }
 }
 
 /// If any shards are missing, an error message that lists them and gives the command to run the first missing shard.
-fn missing(parts: &[Found]) -> Option<String> {
+fn missing_shards_error(parts: &[CompletedShard]) -> Option<String> {
     let first = parts.first()?;
     let there: BTreeSet<u32> = parts.iter().map(|part| part.note.part).collect();
     let missing: Vec<String> =
@@ -58,10 +58,10 @@ fn missing(parts: &[Found]) -> Option<String> {
 }
 
 /// The error message for two shards that do not belong together.
-fn mixed(first: &Found, other: &Found) -> String {
+fn mismatch_error(first: &CompletedShard, other: &CompletedShard) -> String {
     let why = match first.question == other.question {
         true => format!("the total shard counts differ ({} and {})", first.note.of, other.note.of),
-        false => differing(&first.question, &other.question),
+        false => describe_difference(&first.question, &other.question),
     };
     format!(
         "error: cannot merge shards `{}` and `{}`: {why}\n  help: all shards must use the same scenario, options, \

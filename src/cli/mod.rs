@@ -5,29 +5,28 @@
 
 mod advise;
 mod aliases;
-mod answer;
 mod args;
 mod baseline;
 mod catalogue;
 mod check;
-mod class;
 mod compare;
+mod eta;
 mod exit;
 mod explain;
 mod fidelity;
 mod files;
-mod guard;
 mod import;
 mod index;
 mod init;
 mod interrupt;
 mod journal;
 mod lab;
+mod lab_status;
 mod manifests;
 mod manual;
 mod merge;
-mod pace;
-mod part;
+mod output;
+mod panic_guard;
 mod patch;
 mod plan;
 mod progress;
@@ -35,6 +34,7 @@ mod prove;
 mod rare;
 mod run;
 mod scenarios;
+mod shard;
 mod stages;
 mod stdin;
 mod terminal;
@@ -44,15 +44,15 @@ mod verify;
 use std::io::Write;
 use std::process::ExitCode;
 
-use args::{Args, Command, Form, Parsed, UsageError};
+use args::{Args, Command, OutputFormat, ParsedArgs, UsageError};
 use exit::{Exit, Failure};
 use terminal::Terminal;
 
 /// Parses the arguments, runs the command and returns its exit code.
 pub fn main() -> ExitCode {
-    let Parsed { args, scenario_variables } = match args::parse() {
+    let ParsedArgs { args, scenario_variables } = match args::parse() {
         Ok(parsed) => parsed,
-        Err(error) => return usage(&error).into(),
+        Err(error) => return print_usage(&error).into(),
     };
     let mut terminal = Terminal::new(args.color, args.quiet);
     if !scenario_variables.is_empty() {
@@ -79,18 +79,18 @@ pub fn main() -> ExitCode {
         | Command::Completions { .. }
         | Command::Man { .. } => None,
     };
-    let ended = guard::guarded(seed, || dispatch(&args, &mut terminal));
+    let ended = panic_guard::catch_panic(seed, || dispatch(&args, &mut terminal));
     let exit = match ended {
         // Ctrl-C came too late to stop the work. All results are saved, but the exit code still reports it.
-        Ok(_) if terminal.interrupt().happened() => Exit::Interrupted,
+        Ok(_) if terminal.interrupt().is_set() => Exit::Interrupted,
         Ok(exit) => exit,
         Err(failure) => {
-            terminal.say(&failure.to_string());
-            if args.output == Form::Json {
+            terminal.print_stderr(&failure.to_string());
+            if args.output == OutputFormat::Json {
                 // Also report the failure as JSON. If stdout is not writable, the exit code still signals it.
-                let _ = terminal.print(&failure.json());
+                let _ = terminal.print(&failure.to_json());
             }
-            failure.exit()
+            failure.exit_code()
         }
     };
     exit.into()
@@ -121,7 +121,7 @@ fn dispatch(args: &Args, terminal: &mut Terminal) -> Result<Exit, Failure> {
 }
 
 /// Prints help, the version or a usage error. Write errors, such as a closed pipe, are ignored.
-fn usage(UsageError { error, variables }: &UsageError) -> Exit {
+fn print_usage(UsageError { error, variables }: &UsageError) -> Exit {
     let _ = error.print();
     if !variables.is_empty() {
         let _ = writeln!(std::io::stderr(), "note: check these environment variables: {}", variables.join(", "));

@@ -12,9 +12,9 @@ use rollproof::scenario::shipped::{self, Shipped};
 use rollproof::scenario::{self, Scenario};
 use rollproof::strategy::catalog;
 
-use super::args::Plan;
-use super::exit::{Failure, unknown};
-use super::files::RunFolder;
+use super::args::ScenarioArgs;
+use super::exit::{Failure, unknown_name_error};
+use super::files::OutputDir;
 use super::manifests;
 use super::stdin;
 use super::terminal::Terminal;
@@ -44,32 +44,32 @@ pub(crate) struct Manifests {
 }
 
 /// Loads the scenario and applies the command-line overrides.
-pub(crate) fn load(plan: &Plan, terminal: &Terminal) -> Result<Scenario, Failure> {
+pub(crate) fn load(plan: &ScenarioArgs, terminal: &Terminal) -> Result<Scenario, Failure> {
     Source::of(plan, terminal)?.scenario(plan)
 }
 
 /// The positional arguments. There may be none with `--context`.
-fn paths(plan: &Plan) -> impl Iterator<Item = &PathBuf> {
+fn paths(plan: &ScenarioArgs) -> impl Iterator<Item = &PathBuf> {
     plan.scenario.iter().chain(&plan.more)
 }
 
 /// Whether an argument is `-`. A file of this name is `./-`.
-fn is_stdin(plan: &Plan) -> bool {
+fn is_stdin(plan: &ScenarioArgs) -> bool {
     paths(plan).any(|path| path == Path::new("-"))
 }
 
 /// Whether the only argument is a scenario file or a scenario name, as opposed to manifests or standard input.
-pub(crate) fn names_scenario(plan: &Plan) -> bool {
+pub(crate) fn names_scenario(plan: &ScenarioArgs) -> bool {
     let is_scenario = |path: &PathBuf| match path.try_exists() {
         Ok(true) => !path.is_dir() && !holds_manifests(path),
-        Ok(false) | Err(_) => path.to_str().and_then(Source::named).is_some(),
+        Ok(false) | Err(_) => path.to_str().and_then(Source::by_name).is_some(),
     };
     plan.more.is_empty() && !is_stdin(plan) && plan.scenario.as_ref().is_some_and(is_scenario)
 }
 
 /// Refuses `--context`, `--render` and `--facts` for a scenario, which would ignore them.
-fn reject_sources(plan: &Plan) -> Result<(), Failure> {
-    let Some(option) = manifests::words(&plan.sources).into_iter().next() else { return Ok(()) };
+fn reject_sources(plan: &ScenarioArgs) -> Result<(), Failure> {
+    let Some(option) = manifests::source_args(&plan.sources).into_iter().next() else { return Ok(()) };
     Err(Failure::Input(format!(
         "error: {option} applies to Kubernetes manifests, but the input is a scenario\n  help: omit either {option} or \
          the scenario"
@@ -79,12 +79,12 @@ fn reject_sources(plan: &Plan) -> Result<(), Failure> {
 impl Source {
     /// Resolves the SCENARIO argument. An existing path takes precedence over a scenario name. Anything else is treated
     /// as a file, so that reading it reports the error.
-    pub(crate) fn of(plan: &Plan, terminal: &Terminal) -> Result<Source, Failure> {
+    pub(crate) fn of(plan: &ScenarioArgs, terminal: &Terminal) -> Result<Source, Failure> {
         if is_stdin(plan) {
             let bytes = stdin::read(terminal)?;
             let manifests = !plan.more.is_empty() || is_manifests(&bytes);
             return match manifests {
-                true => Source::manifests(plan, &bytes, terminal),
+                true => Source::import_manifests(plan, &bytes, terminal),
                 false => reject_sources(plan).map(|()| Source::Stdin(bytes)),
             };
         }
@@ -92,17 +92,17 @@ impl Source {
             reject_sources(plan)?;
         }
         let Some(path) = plan.scenario.as_ref().filter(|_| !names_manifests(plan)) else {
-            return Source::manifests(plan, &[], terminal);
+            return Source::import_manifests(plan, &[], terminal);
         };
         let there = path.symlink_metadata().is_ok();
-        let named = if there { None } else { path.to_str().and_then(Source::named) };
+        let named = if there { None } else { path.to_str().and_then(Source::by_name) };
         Ok(named.unwrap_or_else(|| Source::File(path.clone())))
     }
 
     /// Imports the manifests as a scenario, and prints warnings and a summary on stderr.
-    fn manifests(plan: &Plan, stdin: &[u8], terminal: &Terminal) -> Result<Source, Failure> {
+    fn import_manifests(plan: &ScenarioArgs, stdin: &[u8], terminal: &Terminal) -> Result<Source, Failure> {
         let options = Options { to: plan.to.clone(), ..Options::default() };
-        let with_hint = |failure: Failure| match (failure, plan.scenario.as_deref().and_then(hidden)) {
+        let with_hint = |failure: Failure| match (failure, plan.scenario.as_deref().and_then(shadowed_builtin)) {
             (Failure::Input(text), Some(file)) => Failure::Input(format!("{text}\n  help: did you mean `{file}`?")),
             (failure, _) => failure,
         };
@@ -110,7 +110,7 @@ impl Source {
         let files = manifests::read(&input, stdin, terminal).map_err(with_hint)?;
         let imported = import(&files, &options).map_err(|error| with_hint(Failure::Input(error.to_string())))?;
         let mut words = vec!["rollproof".to_owned(), "import".to_owned()];
-        words.extend(input_words(plan));
+        words.extend(input_args(plan));
         words.extend(plan.to.iter().flat_map(|to| ["--to".to_owned(), to.clone()]));
         let command = reproduce(&words);
         let warnings = imported.warnings().filter(|warning| warning.code != rollproof::import::code::NOT_LISTED);
@@ -127,7 +127,7 @@ impl Source {
 
     /// Looks up a scenario by name. A local `scenarios/NAME.toml` takes precedence over the built-in scenario, so that
     /// edits to that file take effect.
-    pub(crate) fn named(name: &str) -> Option<Source> {
+    pub(crate) fn by_name(name: &str) -> Option<Source> {
         let shipped = shipped::find(name);
         let name = shipped.map_or(name, |one| one.name);
         let inside = Path::new(name).components().all(|part| matches!(part, Component::Normal(_)));
@@ -144,14 +144,14 @@ impl Source {
     }
 
     /// Parses the scenario and applies the command-line options in `plan`.
-    pub(crate) fn scenario(&self, plan: &Plan) -> Result<Scenario, Failure> {
+    pub(crate) fn scenario(&self, plan: &ScenarioArgs) -> Result<Scenario, Failure> {
         if let Some(name) = &plan.strategy {
-            known_strategy(name)?;
+            check_strategy_name(name)?;
         }
         let strategy = plan.strategy.as_deref();
         let mut overrides = plan.overrides.clone();
         if let (Some(to), false) = (&plan.to, matches!(self, Source::Manifests(_))) {
-            overrides.insert(0, target(to)?);
+            overrides.insert(0, target_version_override(to)?);
         }
         overrides.extend(plan.strict.then(|| "strict=true".to_owned()));
         let read = |overrides: &[String]| {
@@ -162,7 +162,7 @@ impl Source {
                 Source::Stdin(bytes) => scenario::parse_bytes("<stdin>", bytes, overrides, strategy),
             };
             read.and_then(|scenario| scenario.accepting(&plan.accept)).map_err(|refused| Failure::Refused {
-                text: format!("{refused:#}{}", self.help()),
+                text: format!("{refused:#}{}", self.missing_file_help()),
                 problems: refused.records(),
             })
         };
@@ -174,14 +174,14 @@ impl Source {
     }
 
     /// A `help:` line for a scenario path that is missing or is a directory. Empty otherwise.
-    fn help(&self) -> String {
+    fn missing_file_help(&self) -> String {
         let Source::File(path) = self else { return String::new() };
         if path.exists() && !path.is_dir() {
             return String::new();
         }
         let name = path.to_string_lossy();
         let file = format!("{name}.toml");
-        let meant = if Path::new(&file).is_file() { Some(file) } else { hidden(path) };
+        let meant = if Path::new(&file).is_file() { Some(file) } else { shadowed_builtin(path) };
         match meant.or_else(|| shipped::meant(&name).map(str::to_owned)) {
             Some(meant) => format!("  help: did you mean `{}`?\n", escaped(&meant)),
             None => "  help: run `rollproof list scenarios` to see the available scenarios\n".to_owned(),
@@ -190,12 +190,12 @@ impl Source {
 }
 
 /// If `path` is also the name of a built-in scenario, the `scenarios/NAME.toml` form that still selects that scenario.
-fn hidden(path: &Path) -> Option<String> {
+fn shadowed_builtin(path: &Path) -> Option<String> {
     shipped::find(path.to_str()?).map(|one| format!("scenarios/{}.toml", one.name))
 }
 
 /// Converts the value of `--to` into an override of `cluster.version.to`.
-fn target(to: &str) -> Result<String, Failure> {
+fn target_version_override(to: &str) -> Result<String, Failure> {
     match import::version(to) {
         Some(version) => Ok(format!("cluster.version.to=\"{version}\"")),
         None => Err(Failure::Input(format!(
@@ -206,7 +206,7 @@ fn target(to: &str) -> Result<String, Failure> {
 }
 
 /// Whether the input is manifests: a live cluster, a directory, several files, or one file that contains manifests.
-fn names_manifests(plan: &Plan) -> bool {
+fn names_manifests(plan: &ScenarioArgs) -> bool {
     let is_manifests = |path: &PathBuf| path.is_dir() || holds_manifests(path);
     plan.sources.context.is_some() || !plan.more.is_empty() || paths(plan).any(is_manifests)
 }
@@ -227,31 +227,31 @@ fn holds_manifests(path: &Path) -> bool {
 }
 
 /// Name of the copy of the scenario, with all overrides applied, in a result directory.
-pub(crate) const KEPT: &str = "scenario.toml";
+pub(crate) const SAVED_SCENARIO_FILE: &str = "scenario.toml";
 
 /// The arguments that select this scenario in another command. Standard input is replaced by its copy in `folder`.
-pub(crate) fn words(plan: &Plan, folder: &RunFolder) -> Vec<String> {
+pub(crate) fn reproduce_args(plan: &ScenarioArgs, folder: &OutputDir) -> Vec<String> {
     if is_stdin(plan) {
-        return vec![folder.path().join(KEPT).to_string_lossy().into_owned()];
+        return vec![folder.path().join(SAVED_SCENARIO_FILE).to_string_lossy().into_owned()];
     }
-    given(plan)
+    original_args(plan)
 }
 
 /// The file that reports name as the source of the result. For standard input or a live cluster, it is the saved
 /// scenario.
-pub(crate) fn origin(plan: &Plan, folder: &RunFolder) -> String {
+pub(crate) fn origin_path(plan: &ScenarioArgs, folder: &OutputDir) -> String {
     let named = plan.scenario.clone().filter(|_| !is_stdin(plan));
-    named.unwrap_or_else(|| folder.path().join(KEPT)).to_string_lossy().into_owned()
+    named.unwrap_or_else(|| folder.path().join(SAVED_SCENARIO_FILE)).to_string_lossy().into_owned()
 }
 
 /// The arguments and options that select the input.
-fn input_words(plan: &Plan) -> Vec<String> {
-    paths(plan).map(|path| path.to_string_lossy().into_owned()).chain(manifests::words(&plan.sources)).collect()
+fn input_args(plan: &ScenarioArgs) -> Vec<String> {
+    paths(plan).map(|path| path.to_string_lossy().into_owned()).chain(manifests::source_args(&plan.sources)).collect()
 }
 
 /// Reconstructs the arguments that select the input and override its settings.
-pub(crate) fn given(plan: &Plan) -> Vec<String> {
-    let mut words = input_words(plan);
+pub(crate) fn original_args(plan: &ScenarioArgs) -> Vec<String> {
+    let mut words = input_args(plan);
     if let Some(to) = &plan.to {
         words.extend(["--to".to_owned(), to.clone()]);
     }
@@ -270,9 +270,9 @@ pub(crate) fn given(plan: &Plan) -> Vec<String> {
 }
 
 /// Fails if no upgrade strategy has this name, and suggests the closest one.
-pub(crate) fn known_strategy(name: &str) -> Result<(), Failure> {
+pub(crate) fn check_strategy_name(name: &str) -> Result<(), Failure> {
     match catalog::find(name) {
         Ok(_) => Ok(()),
-        Err(error) => Err(unknown("strategy", &error.name, error.nearest, "rollproof list strategies")),
+        Err(error) => Err(unknown_name_error("strategy", &error.name, error.nearest, "rollproof list strategies")),
     }
 }

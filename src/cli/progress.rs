@@ -9,28 +9,28 @@ use std::time::{Duration, Instant};
 use indicatif::{HumanDuration, ProgressBar, ProgressDrawTarget, ProgressStyle};
 use rollproof::report::figures::clock;
 
-use super::pace::Pace;
+use super::eta::EtaEstimator;
 
 /// Delay before a run's spinner appears, and the interval at which a bar's elapsed time is refreshed.
-const PATIENCE: Duration = Duration::from_secs(1);
+const DISPLAY_DELAY: Duration = Duration::from_secs(1);
 /// Redraws per second.
-const RATE: u8 = 8;
+const REDRAW_HZ: u8 = 8;
 
 /// A progress bar for a known number of items. Any thread can update it.
-pub(crate) struct Counted {
+pub(crate) struct CountProgress {
     bar: ProgressBar,
 }
 
-impl Counted {
+impl CountProgress {
     /// Creates a bar labelled `what`, which is drawn only if `shown` is set.
-    pub(crate) fn new(what: &'static str, shown: bool) -> Counted {
-        let target = if shown { ProgressDrawTarget::stderr_with_hz(RATE) } else { ProgressDrawTarget::hidden() };
+    pub(crate) fn new(what: &'static str, shown: bool) -> CountProgress {
+        let target = if shown { ProgressDrawTarget::stderr_with_hz(REDRAW_HZ) } else { ProgressDrawTarget::hidden() };
         let bar = ProgressBar::with_draw_target(None, target);
         if let Ok(style) = ProgressStyle::with_template("{msg} [{bar:40}] {pos} of {len} ({elapsed} elapsed)") {
             bar.set_style(style);
         }
         bar.set_message(what);
-        Counted { bar }
+        CountProgress { bar }
     }
 
     /// Reports that `done` out of `of` items are complete.
@@ -40,55 +40,55 @@ impl Counted {
     }
 }
 
-impl Drop for Counted {
+impl Drop for CountProgress {
     fn drop(&mut self) {
         self.bar.finish_and_clear();
     }
 }
 
 /// A progress bar for work in named stages, with an estimate of the remaining time. Any thread can update it.
-pub(crate) struct Told {
+pub(crate) struct StageProgress {
     /// Hidden until there is something to draw.
     bar: ProgressBar,
     shown: bool,
-    course: Mutex<Course>,
+    course: Mutex<StageState>,
 }
 
 /// The mutable state of a staged progress bar.
 #[derive(Default)]
-struct Course {
+struct StageState {
     /// The current stage's name and the template for its counters.
     stage: Option<(String, &'static str)>,
     /// When the stage began, as time since the bar was created. `looked` is the time of the last update.
     begun: Duration,
     looked: Duration,
-    pace: Pace,
+    pace: EtaEstimator,
     /// An early result to show below the bar, such as that the scenario is already refuted.
     known: Option<String>,
 }
 
-impl Told {
+impl StageProgress {
     /// Creates a bar that is drawn only if `shown` is set.
-    pub(crate) fn new(shown: bool) -> Told {
+    pub(crate) fn new(shown: bool) -> StageProgress {
         let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::hidden());
-        Told { bar, shown, course: Mutex::default() }
+        StageProgress { bar, shown, course: Mutex::default() }
     }
 
     /// Reports that `done` out of `of` items of stage `what` are complete. `of` is 0 if the total is unknown.
     pub(crate) fn set(&self, what: &str, done: u64, of: u64) {
-        let (mut course, passed) = (self.course(), self.bar.elapsed());
+        let (mut course, passed) = (self.lock_state(), self.bar.elapsed());
         let figures = match (done, of) {
             (0, 0) => "",
             (_, 0) => ": {human_pos}",
             _ => " [{bar:10}] {human_pos} of {human_len}",
         };
         let is_new = course.stage.as_ref().is_none_or(|(stage, drawn)| (stage.as_str(), *drawn) != (what, figures));
-        if !is_new && passed < course.looked + Duration::from_secs(1) / u32::from(RATE) {
+        if !is_new && passed < course.looked + Duration::from_secs(1) / u32::from(REDRAW_HZ) {
             return;
         }
         if is_new {
             // The previous stage's rate does not predict this one's.
-            (course.begun, course.pace) = (passed, Pace::default());
+            (course.begun, course.pace) = (passed, EtaEstimator::default());
             course.stage = Some((what.to_owned(), figures));
             if let Ok(style) = ProgressStyle::with_template(&format!("{what}{figures} ({{elapsed}} elapsed{{msg}}")) {
                 self.bar.set_style(style);
@@ -96,61 +96,61 @@ impl Told {
         }
         course.looked = passed;
         let begun = course.begun;
-        course.pace.add(passed.saturating_sub(begun), done);
+        course.pace.record(passed.saturating_sub(begun), done);
         self.bar.update(|state| {
             state.set_len(of.max(done));
             state.set_pos(done);
         });
         // Only this call redraws, so the counters and the estimate always come from the same update.
-        self.bar.set_message(course.says(of));
+        self.bar.set_message(course.message(of));
         if self.shown && self.bar.is_hidden() {
-            self.bar.set_draw_target(ProgressDrawTarget::stderr_with_hz(RATE));
+            self.bar.set_draw_target(ProgressDrawTarget::stderr_with_hz(REDRAW_HZ));
             // Keep the elapsed time ticking during a long run.
-            self.bar.enable_steady_tick(PATIENCE);
+            self.bar.enable_steady_tick(DISPLAY_DELAY);
         }
     }
 
     /// Shows a message below the bar from now on, unless one is already shown.
-    pub(crate) fn know(&self, what: impl FnOnce() -> String) {
-        self.course().known.get_or_insert_with(what);
+    pub(crate) fn set_notice(&self, what: impl FnOnce() -> String) {
+        self.lock_state().known.get_or_insert_with(what);
     }
 
-    fn course(&self) -> MutexGuard<'_, Course> {
+    fn lock_state(&self) -> MutexGuard<'_, StageState> {
         self.course.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Course {
+impl StageState {
     /// The text after the elapsed time: the estimated time left in the stage, then any early result on its own line.
-    fn says(&self, of: u64) -> String {
-        let left = self.pace.left(of).map(|left| format!(", ~{:#} left", HumanDuration(left)));
+    fn message(&self, of: u64) -> String {
+        let left = self.pace.time_left(of).map(|left| format!(", ~{:#} left", HumanDuration(left)));
         let known = self.known.as_ref().map(|known| format!("\n  {known}"));
         format!("{}){}", left.unwrap_or_default(), known.unwrap_or_default())
     }
 }
 
-impl Drop for Told {
+impl Drop for StageProgress {
     fn drop(&mut self) {
         self.bar.finish_and_clear();
     }
 }
 
 /// A spinner that shows the simulated time of a single run.
-pub(crate) struct Progress {
+pub(crate) struct RunSpinner {
     since: Instant,
     bar: OnceCell<ProgressBar>,
     what: RefCell<String>,
     shown: bool,
 }
 
-impl Progress {
+impl RunSpinner {
     /// Creates a spinner labelled `what`, which is drawn only if `shown` is set.
     #[expect(
         clippy::disallowed_methods,
         reason = "the progress display needs the wall clock; no simulation result depends on it"
     )]
-    pub(crate) fn new(what: &'static str, shown: bool) -> Progress {
-        Progress { since: Instant::now(), bar: OnceCell::new(), what: RefCell::new(what.to_owned()), shown }
+    pub(crate) fn new(what: &'static str, shown: bool) -> RunSpinner {
+        RunSpinner { since: Instant::now(), bar: OnceCell::new(), what: RefCell::new(what.to_owned()), shown }
     }
 
     /// Labels the following progress as one of several runs of a stage, of which `done` have finished.
@@ -160,7 +160,7 @@ impl Progress {
 
     /// Reports the current simulated time, in seconds.
     pub(crate) fn set(&self, seconds: f64) {
-        if !self.shown || self.since.elapsed() < PATIENCE {
+        if !self.shown || self.since.elapsed() < DISPLAY_DELAY {
             return;
         }
         self.bar.get_or_init(|| self.start()).set_message(format!(
@@ -171,7 +171,7 @@ impl Progress {
     }
 
     fn start(&self) -> ProgressBar {
-        let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr_with_hz(RATE));
+        let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr_with_hz(REDRAW_HZ));
         if let Ok(style) = ProgressStyle::with_template("{spinner} {msg} ({elapsed} elapsed)") {
             bar.set_style(style);
         }
@@ -179,7 +179,7 @@ impl Progress {
     }
 }
 
-impl Drop for Progress {
+impl Drop for RunSpinner {
     fn drop(&mut self) {
         if let Some(bar) = self.bar.get() {
             bar.finish_and_clear();

@@ -19,24 +19,24 @@ use rollproof::sim::MODEL_VERSION;
 use serde_json::json;
 
 use super::advise;
-use super::answer;
-use super::args::{Args, Form, Prove};
+use super::args::{Args, OutputFormat, Prove};
 use super::baseline;
-use super::exit::{Exit, Failure, failure};
-use super::files::{RunFolder, also};
+use super::exit::{Exit, Failure, search_failure};
+use super::files::{OutputDir, write_extra_formats};
 use super::index;
 use super::journal::{FileJournal, StoredBatch};
-use super::part::{self, Joined};
+use super::output;
 use super::plan::{self, load};
-use super::progress::Told;
-use super::stages::{Listening, Stages};
+use super::progress::StageProgress;
+use super::shard::{self, MergedShards};
+use super::stages::{NotifyingJournal, StageTotals};
 use super::terminal::Terminal;
 
 /// Name of the counterexample's scenario file in the result directory.
-const COUNTEREXAMPLE: &str = "counterexample.toml";
+const COUNTEREXAMPLE_FILE: &str = "counterexample.toml";
 
 /// How often to check the time budget and the Ctrl-C flag.
-const WATCH: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Runs the proof, writes its directory and prints the result.
 pub(crate) fn prove(args: &Args, asked: &Prove, terminal: &mut Terminal) -> Result<Exit, Failure> {
@@ -47,36 +47,37 @@ pub(crate) fn prove(args: &Args, asked: &Prove, terminal: &mut Terminal) -> Resu
 pub(crate) fn prove_with(
     args: &Args,
     asked: &Prove,
-    joined: Option<Joined<StoredBatch>>,
+    joined: Option<MergedShards<StoredBatch>>,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
-    let ask = ask(asked)?;
+    let ask = build_request(asked)?;
     let plan = match &joined {
-        Some(joined) => joined.plans()?.0,
+        Some(joined) => joined.scenarios()?.0,
         None => load(&asked.plan, terminal)?,
     };
     if !plan.warnings.is_empty() {
         terminal.note(&format!("{:#}", plan.warnings));
     }
-    baseline::ready(asked, &plan, &ask)?;
-    let question = question(&plan, &ask, manner(asked));
-    let found = joined.map(|joined| joined.found(&question, terminal)).transpose()?;
+    baseline::check_usable(asked, &plan, &ask)?;
+    let question = request_key(&plan, &ask, search_options(asked));
+    let found = joined.map(|joined| joined.into_results(&question, terminal)).transpose()?;
     let name = format!("prove-{}", &blake3::hash(question.as_bytes()).to_hex()[..8]);
-    let name = part::folder_name(name, asked.shard);
-    let folder = RunFolder::prepare_search(&asked.out, &plan.name, &plan.hash, &name);
-    let mut journal = FileJournal::open(folder.as_ref().map(RunFolder::path), &question, asked.shard.is_some())?;
-    answer::warn(terminal, journal.kept());
-    journal.join(found.unwrap_or_default());
+    let name = shard::folder_name(name, asked.shard);
+    let folder = OutputDir::for_search(&asked.out, &plan.name, &plan.hash, &name);
+    let mut journal = FileJournal::open(folder.as_ref().map(OutputDir::path), &question, asked.shard.is_some())?;
+    output::warn_if_unwritable(terminal, journal.write_status());
+    journal.set_shard_results(found.unwrap_or_default());
     if journal.count() > 0 {
         terminal.note(&format!("resuming an earlier proof; batches of runs already completed: {}", journal.count()));
     }
-    let folder =
-        folder.and_then(|folder| folder.write(plan::KEPT, scenario::document(&plan).as_bytes()).map(|()| folder));
+    let folder = folder.and_then(|folder| {
+        folder.write(plan::SAVED_SCENARIO_FILE, scenario::document(&plan).as_bytes()).map(|()| folder)
+    });
     let mut proof = search(&plan, &ask, asked, terminal, &mut journal)?;
     if let Some(part) = asked.shard {
-        let words = again(&plan::given(&asked.plan), asked);
+        let words = prove_command(&plan::original_args(&asked.plan), asked);
         let done = format!("{} batches of runs", proof.batches.len());
-        return part::keep(&folder?, &part::Note::new(part, words, &[&plan]), &done, terminal);
+        return shard::finish(&folder?, &shard::ShardMetadata::new(part, words, &[&plan]), &done, terminal);
     }
     if let Some(mtbf) = asked.mtbf {
         proof.risks.assume(FailureRate::MtbfS(mtbf.as_secs_f64()));
@@ -85,41 +86,45 @@ pub(crate) fn prove_with(
     if let Some(found) = proof.counterexample.as_ref().filter(|found| found.faults == 0) {
         let tally = &proof.stages[0].tally;
         let of_one = tally.events / tally.runs.max(1);
-        proof.next = advise::next(&plan, (found.plans_own.seed, of_one), terminal);
+        proof.next = advise::suggest_fixes(&plan, (found.plans_own.seed, of_one), terminal);
     }
-    let written =
-        journal.kept().and(folder).and_then(|folder| written(&folder, (&plan, &ask), asked, &proof, terminal));
+    let written = journal
+        .write_status()
+        .and(folder)
+        .and_then(|folder| write_result_dir(&folder, (&plan, &ask), asked, &proof, terminal));
     let style = Style { color: terminal.color(), command: written.clone().unwrap_or_default() };
-    let judge = if asked.update_baseline { baseline::accept } else { baseline::judge };
+    let judge = if asked.update_baseline { baseline::update } else { baseline::compare };
     let judged = written.and_then(|_| asked.baseline.as_ref().map(|file| judge(file, &proof)).transpose());
     let page = |on: &Terminal| prove_text::render_within(&proof, &style, on.columns().unwrap_or(80));
-    answer::show((args, terminal), &proof, page, judged.as_ref().map(drop).map_err(Failure::clone))?;
+    output::print_result((args, terminal), &proof, page, judged.as_ref().map(drop).map_err(Failure::clone))?;
     let Some(judged) = judged? else { return Ok(proof.verdict.into()) };
     for line in &judged.lines {
         match args.output {
-            Form::Text => terminal.print(&format!("BASELINE  {line}\n"))?,
-            Form::Json => terminal.note(line),
+            OutputFormat::Text => terminal.print(&format!("BASELINE  {line}\n"))?,
+            OutputFormat::Json => terminal.note(line),
         }
     }
     Ok(judged.exit)
 }
 
 /// Writes the result directory, and returns the command that replays its counterexample.
-fn written(
-    folder: &RunFolder,
+fn write_result_dir(
+    folder: &OutputDir,
     (plan, ask): (&Scenario, &Ask),
     asked: &Prove,
     proof: &Proof,
     terminal: &Terminal,
 ) -> Result<Vec<String>, Failure> {
     folder.write("certificate.json", json::render(&CertificateFile::new(plan, ask, proof)).as_bytes())?;
-    let words = plan::words(&asked.plan, folder);
-    let origin =
-        Origin { path: &plan::origin(&asked.plan, folder), command: &formats::reproduce(&again(&words, asked)) };
-    also(folder, &asked.write, Found::Proof(proof), origin)?;
-    let plain = Style { color: false, command: reproduce(folder, proof) };
-    keep(folder, proof, &plain)?;
-    index::keep(&asked.out)?;
+    let words = plan::reproduce_args(&asked.plan, folder);
+    let origin = Origin {
+        path: &plan::origin_path(&asked.plan, folder),
+        command: &formats::reproduce(&prove_command(&words, asked)),
+    };
+    write_extra_formats(folder, &asked.write, Found::Proof(proof), origin)?;
+    let plain = Style { color: false, command: replay_command(folder, proof) };
+    write_reports(folder, proof, &plain)?;
+    index::update(&asked.out)?;
     terminal.note(&format!("written: {}", escaped(&folder.path().to_string_lossy())));
     Ok(plain.command)
 }
@@ -143,7 +148,7 @@ pub(super) fn invariants(names: &[String]) -> Result<Option<Vec<&'static str>>, 
     Ok((!laws.is_empty()).then_some(laws))
 }
 
-fn ask(asked: &Prove) -> Result<Ask, Failure> {
+fn build_request(asked: &Prove) -> Result<Ask, Failure> {
     let ask = Ask {
         faults: asked.faults,
         kinds: fault_kinds(&asked.kinds)?,
@@ -160,7 +165,7 @@ fn ask(asked: &Prove) -> Result<Ask, Failure> {
     }
 }
 
-fn manner(asked: &Prove) -> Manner {
+fn search_options(asked: &Prove) -> Manner {
     Manner {
         reach: if asked.all { Reach::Every } else { Reach::Classes },
         fail_fast: asked.fail_fast,
@@ -169,7 +174,7 @@ fn manner(asked: &Prove) -> Manner {
 }
 
 /// Everything that the proof's result depends on, as one line of JSON.
-fn question(plan: &Scenario, ask: &Ask, manner: Manner) -> String {
+fn request_key(plan: &Scenario, ask: &Ask, manner: Manner) -> String {
     let kinds: Vec<&str> = ask.kinds.iter().map(|kind| kind.entry.name).collect();
     json!({
         "scenario": plan.hash, "model": MODEL_VERSION, "program": env!("CARGO_PKG_VERSION"),
@@ -182,9 +187,9 @@ fn question(plan: &Scenario, ask: &Ask, manner: Manner) -> String {
 }
 
 /// Sets a flag when dropped, including during a panic.
-struct Sets<'f>(&'f AtomicBool);
+struct SetOnDrop<'f>(&'f AtomicBool);
 
-impl Drop for Sets<'_> {
+impl Drop for SetOnDrop<'_> {
     fn drop(&mut self) {
         self.0.store(true, Ordering::Relaxed);
     }
@@ -201,45 +206,45 @@ fn search(
     terminal: &Terminal,
     journal: &mut FileJournal<StoredBatch>,
 ) -> Result<Proof, Failure> {
-    let progress = Told::new(terminal.shows_progress());
-    let stages = Stages::of(ask);
+    let progress = StageProgress::new(terminal.shows_progress());
+    let stages = StageTotals::of(ask);
     let told = |what: &str, done, of| {
-        let (what, done, of) = stages.say(what, done, of);
+        let (what, done, of) = stages.adjust_progress(what, done, of);
         progress.set(what, done, of);
     };
-    let journal = &mut Listening { journal, told: &progress };
+    let journal = &mut NotifyingJournal { journal, told: &progress };
     let (begun, interrupt) = (Instant::now(), terminal.interrupt());
-    let over = || !interrupt.happened() && asked.time_budget.is_some_and(|budget| begun.elapsed() >= budget);
+    let over = || !interrupt.is_set() && asked.time_budget.is_some_and(|budget| begun.elapsed() >= budget);
     let jobs = asked.jobs.unwrap_or_default() as usize;
     let (stop, done) = (AtomicBool::new(false), AtomicBool::new(false));
     std::thread::scope(|scope| {
         // Runs poll a single stop flag, which this thread sets on Ctrl-C or when the time budget expires.
         scope.spawn(|| {
             while !done.load(Ordering::Relaxed) {
-                stop.fetch_or(interrupt.happened() || over(), Ordering::Relaxed);
-                std::thread::sleep(WATCH);
+                stop.fetch_or(interrupt.is_set() || over(), Ordering::Relaxed);
+                std::thread::sleep(POLL_INTERVAL);
             }
         });
-        let _watched = Sets(&done);
+        let _watched = SetOnDrop(&done);
         let mut work = Work { jobs, progress: &told, stop: &stop, over: &over, journal };
-        prove::prove_within(plan, ask, manner(asked), &mut work).map_err(|failed| match failed {
+        prove::prove_within(plan, ask, search_options(asked), &mut work).map_err(|failed| match failed {
             Failed::Stopped => {
                 Failure::Interrupted("progress is saved; run the same command again to resume the proof".to_owned())
             }
-            failed => failure(failed),
+            failed => search_failure(failed),
         })
     })
 }
 
 /// The command that replays the counterexample. Empty if there is none.
-fn reproduce(folder: &RunFolder, proof: &Proof) -> Vec<String> {
+fn replay_command(folder: &OutputDir, proof: &Proof) -> Vec<String> {
     let Some(found) = &proof.counterexample else { return Vec::new() };
-    let file: &Path = &folder.path().join(COUNTEREXAMPLE);
+    let file: &Path = &folder.path().join(COUNTEREXAMPLE_FILE);
     ["rollproof", "run", &file.to_string_lossy(), "--seed", &found.seed.to_string()].map(str::to_owned).to_vec()
 }
 
 /// The command that repeats this proof. `plan` holds the arguments that select the scenario.
-fn again(plan: &[String], asked: &Prove) -> Vec<String> {
+fn prove_command(plan: &[String], asked: &Prove) -> Vec<String> {
     let mut words = vec!["rollproof".to_owned(), "prove".to_owned()];
     words.extend_from_slice(plan);
     let mut option = |name: &str, value: String| words.extend([name.to_owned(), value]);
@@ -261,9 +266,9 @@ fn again(plan: &[String], asked: &Prove) -> Vec<String> {
 
 /// Writes the counterexample, report and charts. `result.json` comes last, so that it exists only if all other files
 /// do.
-fn keep(folder: &RunFolder, proof: &Proof, style: &Style) -> Result<(), Failure> {
+fn write_reports(folder: &OutputDir, proof: &Proof, style: &Style) -> Result<(), Failure> {
     if let Some(found) = &proof.counterexample {
-        folder.write(COUNTEREXAMPLE, found.scenario.as_bytes())?;
+        folder.write(COUNTEREXAMPLE_FILE, found.scenario.as_bytes())?;
     }
     folder.write("report.txt", prove_text::render(proof, style).as_bytes())?;
     let defect = |error: DrawError| Failure::Internal { message: error.to_string(), seed: None };

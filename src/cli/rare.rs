@@ -5,10 +5,10 @@ use rollproof::prove::{NoJournal, Work};
 use rollproof::report::safe::escaped;
 use rollproof::report::{json, rare_text};
 
-use super::args::{Args, Form, Rare};
-use super::exit::{Exit, Failure, failure};
+use super::args::{Args, OutputFormat, Rare};
+use super::exit::{Exit, Failure, search_failure};
 use super::plan::load;
-use super::progress::Told;
+use super::progress::StageProgress;
 use super::terminal::Terminal;
 
 /// Estimates the probability of the requested failure and prints the result.
@@ -44,16 +44,16 @@ pub(crate) fn rare(args: &Args, asked: &Rare, terminal: &mut Terminal) -> Result
     }
     let Rare { effort, replicates, confidence, bound, .. } = *asked;
     let ask = RareAsk { distance, effort, replicates, confidence, bound };
-    let progress = Told::new(terminal.shows_progress());
+    let progress = StageProgress::new(terminal.shows_progress());
     let told = |what: &str, done, of| progress.set(what, done, of);
     let stop = terminal.interrupt().flag();
     let jobs = asked.jobs.unwrap_or_default() as usize;
     let mut work = Work { jobs, progress: &told, stop, over: &|| false, journal: &mut NoJournal };
-    let estimated = estimate(&plan, &ask, &mut work).map_err(failure)?;
+    let estimated = estimate(&plan, &ask, &mut work).map_err(search_failure)?;
     drop(progress);
     match args.output {
-        Form::Json => terminal.print(&json::render(&estimated))?,
-        Form::Text => terminal.print_page(&rare_text::render_estimate(&estimated, terminal.look()))?,
+        OutputFormat::Json => terminal.print(&json::render(&estimated))?,
+        OutputFormat::Text => terminal.print_report(&rare_text::render_estimate(&estimated, terminal.appearance()))?,
     }
     Ok(estimated.found.verdict.into())
 }

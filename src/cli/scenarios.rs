@@ -8,35 +8,37 @@ use std::path::Path;
 use rollproof::report::safe::{escaped, wrapped};
 use rollproof::scenario::shipped;
 
-use super::catalogue::{Thing, lines};
+use super::catalogue::{ListEntry, format_entries};
 use super::plan::Source;
 
 /// One entry for each top-level scenario, and one for each subdirectory of scenarios.
-pub(super) fn shelf(columns: usize) -> Vec<Thing> {
-    let mut folders: BTreeMap<String, Vec<Thing>> = BTreeMap::new();
-    for name in names() {
+pub(super) fn list_entries(columns: usize) -> Vec<ListEntry> {
+    let mut folders: BTreeMap<String, Vec<ListEntry>> = BTreeMap::new();
+    for name in scenario_names() {
         let (folder, short) = name.rsplit_once('/').unwrap_or(("", &name));
-        let thing = find(&name, columns).map(|thing| Thing { name: escaped(short).into_owned(), ..thing });
+        let thing = find(&name, columns).map(|thing| ListEntry { name: escaped(short).into_owned(), ..thing });
         folders.entry(folder.to_owned()).or_default().extend(thing);
     }
     let mut things = folders.remove("").unwrap_or_default();
     things.extend(folders.iter().filter(|(_, inside)| !inside.is_empty()).map(|(folder, inside)| {
         let name = format!("{}/", escaped(folder));
         let about = format!("{} more scenarios: `rollproof show {name}` lists them", inside.len());
-        let manual =
-            format!("{name}: run one of these scenarios with `rollproof run {name}NAME`\n\n{}", lines(inside, columns));
-        Thing { name, about, manual }
+        let manual = format!(
+            "{name}: run one of these scenarios with `rollproof run {name}NAME`\n\n{}",
+            format_entries(inside, columns)
+        );
+        ListEntry { name, about, manual }
     }));
     things
 }
 
 /// The names of all built-in and local scenarios.
-fn names() -> BTreeSet<String> {
+fn scenario_names() -> BTreeSet<String> {
     let mut names: BTreeSet<String> = shipped::ALL.iter().map(|one| one.name.to_owned()).collect();
-    for entry in entries(Path::new("scenarios")) {
-        names.extend(file(&entry));
-        names.extend(entries(Path::new(&format!("scenarios/{entry}"))).iter().filter_map(|inside| {
-            let name = file(inside)?;
+    for entry in file_names(Path::new("scenarios")) {
+        names.extend(scenario_name(&entry));
+        names.extend(file_names(Path::new(&format!("scenarios/{entry}"))).iter().filter_map(|inside| {
+            let name = scenario_name(inside)?;
             Some(format!("{entry}/{name}"))
         }));
     }
@@ -44,19 +46,19 @@ fn names() -> BTreeSet<String> {
 }
 
 /// The file names in a directory. Empty if it cannot be read.
-fn entries(folder: &Path) -> Vec<String> {
+fn file_names(folder: &Path) -> Vec<String> {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     entries.filter_map(|entry| entry.file_name().into_string().ok()).collect()
 }
 
 /// The scenario name for a file name, or `None` if it does not end in `.toml`.
-fn file(entry: &str) -> Option<String> {
+fn scenario_name(entry: &str) -> Option<String> {
     entry.strip_suffix(".toml").map(str::to_owned)
 }
 
 /// The summary and manual of the named scenario, or `None` if there is no such scenario.
-pub(super) fn find(name: &str, columns: usize) -> Option<Thing> {
-    let (text, head, way) = match Source::named(name)? {
+pub(super) fn find(name: &str, columns: usize) -> Option<ListEntry> {
+    let (text, head, way) = match Source::by_name(name)? {
         Source::File(path) => (fs::read_to_string(&path).ok()?, path.to_string_lossy().into_owned(), String::new()),
         Source::Shipped(one) => {
             // Put each command on its own line, so that it is easy to copy.
@@ -68,13 +70,14 @@ pub(super) fn find(name: &str, columns: usize) -> Option<Thing> {
     };
     let about = escaped(&shipped::about(&text)?).into_owned();
     // Fall back to the summary if the file has no leading comment.
-    let said = Some(opening(&text, columns)).filter(|said| !said.is_empty()).unwrap_or_else(|| format!("{about}\n"));
+    let said =
+        Some(leading_comment(&text, columns)).filter(|said| !said.is_empty()).unwrap_or_else(|| format!("{about}\n"));
     let manual = format!("{}\n\n{said}{way}", escaped(&head));
-    Some(Thing { name: escaped(name).into_owned(), about, manual })
+    Some(ListEntry { name: escaped(name).into_owned(), about, manual })
 }
 
 /// Wraps a scenario file's leading comment to `columns`. Paragraphs, list items and `Expected:` each start a new line.
-fn opening(text: &str, columns: usize) -> String {
+fn leading_comment(text: &str, columns: usize) -> String {
     let mut parts: Vec<String> = Vec::new();
     for line in text.lines().take_while(|line| line.starts_with('#')) {
         let line = line.trim_start_matches(['#', ' ']).trim_end();

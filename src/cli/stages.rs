@@ -5,20 +5,20 @@ use rollproof::prove::{Ask, Journal, Violations, progress};
 use rollproof::report::safe::escaped;
 use rollproof::statistics::sequential::{Count, RateTest};
 
-use super::progress::Told;
+use super::progress::StageProgress;
 
 /// Computes the progress totals for the stages of a proof.
-pub(crate) struct Stages {
+pub(crate) struct StageTotals {
     /// The number of seeds that decide a sampling stage if no run fails. 0 (unknown) with `--faults-per-hour`, which
     /// also counts failing runs.
     enough: u64,
 }
 
-impl Stages {
+impl StageTotals {
     /// Finds by binary search how many passing runs the sequential test needs for the requested bound and confidence.
-    pub(crate) fn of(ask: &Ask) -> Stages {
+    pub(crate) fn of(ask: &Ask) -> StageTotals {
         if ask.faults_per_hour.is_some() {
-            return Stages { enough: 0 };
+            return StageTotals { enough: 0 };
         }
         let test = RateTest { bound: ask.bound, risk: 1.0 - ask.confidence };
         let (mut low, mut high) = (0, ask.seeds);
@@ -29,11 +29,11 @@ impl Stages {
                 None => low = middle + 1,
             }
         }
-        Stages { enough: high }
+        StageTotals { enough: high }
     }
 
     /// Adjusts a progress update, replacing a sampling stage's total with the number of runs expected to decide it.
-    pub(crate) fn say<'w>(&self, name: &'w str, done: u64, of: u64) -> (&'w str, u64, u64) {
+    pub(crate) fn adjust_progress<'w>(&self, name: &'w str, done: u64, of: u64) -> (&'w str, u64, u64) {
         match (progress::is_sampling(name), self.enough) {
             (false, _) => (name, done, of),
             (true, 0) => (name, done, 0),
@@ -44,28 +44,28 @@ impl Stages {
 }
 
 /// Wraps a journal, and shows a notice below the progress bar as soon as a batch refutes the scenario.
-pub(crate) struct Listening<'a> {
+pub(crate) struct NotifyingJournal<'a> {
     pub(crate) journal: &'a mut dyn Journal,
-    pub(crate) told: &'a Told,
+    pub(crate) told: &'a StageProgress,
 }
 
-impl Listening<'_> {
-    fn hear(&self, tally: &Tally) {
+impl NotifyingJournal<'_> {
+    fn notify_if_refuted(&self, tally: &Tally) {
         if let Some(first) = &tally.first {
-            self.told.know(|| refuted(first));
+            self.told.set_notice(|| refuted_notice(first));
         }
     }
 }
 
-impl Journal for Listening<'_> {
+impl Journal for NotifyingJournal<'_> {
     fn known(&self, batch: &str) -> Option<Tally> {
         let known = self.journal.known(batch);
-        known.iter().for_each(|tally| self.hear(tally));
+        known.iter().for_each(|tally| self.notify_if_refuted(tally));
         known
     }
 
     fn keep(&mut self, batch: &str, tally: &Tally) -> Result<(), String> {
-        self.hear(tally);
+        self.notify_if_refuted(tally);
         self.journal.keep(batch, tally)
     }
 
@@ -74,13 +74,13 @@ impl Journal for Listening<'_> {
     }
 
     fn keep_with_violations(&mut self, batch: &str, tally: &Tally, violations: &Violations) -> Result<(), String> {
-        self.hear(tally);
+        self.notify_if_refuted(tally);
         self.journal.keep_with_violations(batch, tally, violations)
     }
 }
 
 /// A one-line notice that names the violated invariant and the injected faults.
-fn refuted(by: &Witness) -> String {
+fn refuted_notice(by: &Witness) -> String {
     let kind = |keys: &Vec<(String, String)>| {
         let kind = keys.iter().find(|(key, _)| key == "kind");
         kind.map(|(_, kind)| escaped(kind.trim_matches('"')).into_owned())
@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_stage_of_a_proof_is_told_by_its_name_and_counts_up_to_what_was_said() {
+    fn each_proof_stage_reports_its_name_and_counts_up_to_its_total() {
         let plan =
             Scenario::builder("told").version("1.14.10", "1.15.7").strategy("kops-1.15").build().expect("a plan");
         let kinds = ask::kinds(&["etcd-member-stop".to_owned()]).expect("it is known");
@@ -121,9 +121,9 @@ mod tests {
             statics: false,
             faults_per_hour: None,
         };
-        let (stages, heard) = (Stages::of(&ask), Mutex::new(BTreeMap::<String, Vec<(u64, u64)>>::new()));
+        let (stages, heard) = (StageTotals::of(&ask), Mutex::new(BTreeMap::<String, Vec<(u64, u64)>>::new()));
         let told = |what: &str, done, of| {
-            let (name, done, of) = stages.say(what, done, of);
+            let (name, done, of) = stages.adjust_progress(what, done, of);
             heard.lock().expect("nobody panics").entry(name.to_owned()).or_default().push((done, of));
         };
         let stop = AtomicBool::new(false);
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn what_refutes_the_plan_is_said_in_a_few_words() {
+    fn refuted_notice_names_the_invariant_and_the_faults() {
         let fault =
             |kind: &str| vec![("kind".to_owned(), format!("\"{kind}\"")), ("at".to_owned(), "\"3s\"".to_owned())];
         let by = |faults| Witness {
@@ -162,8 +162,11 @@ mod tests {
             exposed_ns: 0,
             ordinary: None,
         };
-        assert_eq!(refuted(&by(vec![])), "already refuted: invariant no-loss is violated with no fault injected");
-        let two = refuted(&by(vec![fault("api-cut"), fault("node-power-off")]));
+        assert_eq!(
+            refuted_notice(&by(vec![])),
+            "already refuted: invariant no-loss is violated with no fault injected"
+        );
+        let two = refuted_notice(&by(vec![fault("api-cut"), fault("node-power-off")]));
         assert_eq!(two, "already refuted: invariant no-loss is violated with fault api-cut + node-power-off");
     }
 }

@@ -11,7 +11,7 @@ use super::exit::Failure;
 use super::terminal::Terminal;
 
 /// How often to check for Ctrl-C while waiting for input.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Reads standard input to its end, or to one byte past the size limit so that the caller can detect oversized input.
 /// Manifests have a higher limit than scenarios.
@@ -31,12 +31,12 @@ pub(crate) fn read(terminal: &Terminal) -> Result<Vec<u8>, Failure> {
         let _ = sender.send(read.map(|_| bytes));
     });
     loop {
-        match receiver.recv_timeout(LOOK_EVERY) {
+        match receiver.recv_timeout(POLL_INTERVAL) {
             Ok(Ok(bytes)) => return Ok(bytes),
             Ok(Err(error)) => {
                 return Err(Failure::Input(format!("<stdin>: error: cannot read standard input: {error}")));
             }
-            Err(RecvTimeoutError::Timeout) if !terminal.interrupt().happened() => {}
+            Err(RecvTimeoutError::Timeout) if !terminal.interrupt().is_set() => {}
             Err(_) => return Err(Failure::Interrupted("stopped while reading standard input".to_owned())),
         }
     }

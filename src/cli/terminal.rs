@@ -7,13 +7,13 @@ use rollproof::report::look::Look;
 use rollproof::report::safe::broken;
 use rollproof::report::text::Read;
 
-use super::args::When;
+use super::args::ColorMode;
 use super::exit::Failure;
 use super::interrupt::Interrupt;
 
 /// The process's stdout and stderr, its output settings and its Ctrl-C flag.
 pub(crate) struct Terminal {
-    results: Results<io::Stdout>,
+    results: PipeTolerantWriter<io::Stdout>,
     color: bool,
     quiet: bool,
     interrupt: Interrupt,
@@ -21,15 +21,20 @@ pub(crate) struct Terminal {
 
 impl Terminal {
     /// Sets up the standard streams and installs the Ctrl-C handler.
-    pub(crate) fn new(color: When, quiet: bool) -> Terminal {
+    pub(crate) fn new(color: ColorMode, quiet: bool) -> Terminal {
         let stdout = io::stdout();
         let color = match color {
-            When::Always => true,
-            When::Never => false,
+            ColorMode::Always => true,
+            ColorMode::Never => false,
             // Respects NO_COLOR, CLICOLOR, CLICOLOR_FORCE and TERM, then checks whether stdout is a terminal.
-            When::Auto => AutoStream::choice(&stdout) != ColorChoice::Never,
+            ColorMode::Auto => AutoStream::choice(&stdout) != ColorChoice::Never,
         };
-        Terminal { results: Results { out: stdout, closed: false }, color, quiet, interrupt: Interrupt::listen() }
+        Terminal {
+            results: PipeTolerantWriter { out: stdout, closed: false },
+            color,
+            quiet,
+            interrupt: Interrupt::install(),
+        }
     }
 
     /// The flag that Ctrl-C sets.
@@ -49,27 +54,27 @@ impl Terminal {
 
     /// The terminal's width, or `None` if stdout is not a terminal.
     pub(crate) fn columns(&self) -> Option<usize> {
-        io::stdout().is_terminal().then(columns_of_help)
+        io::stdout().is_terminal().then(terminal_width)
     }
 
     /// The color and width for text output. The width is 80 if stdout is not a terminal.
-    pub(crate) fn look(&self) -> Look {
+    pub(crate) fn appearance(&self) -> Look {
         Look { color: self.color, columns: self.columns().unwrap_or(80) }
     }
 
     /// The destination for reports that adapt to the terminal's width.
-    pub(crate) fn read(&self) -> Read {
-        Read::Window(self.look().columns)
+    pub(crate) fn report_target(&self) -> Read {
+        Read::Window(self.appearance().columns)
     }
 
     /// Prints a text report, or only its verdict with `--quiet`.
-    pub(crate) fn print_page(&mut self, page: &str) -> Result<(), Failure> {
-        self.print(if self.quiet { verdict(page) } else { page })
+    pub(crate) fn print_report(&mut self, page: &str) -> Result<(), Failure> {
+        self.print(if self.quiet { verdict_lines(page) } else { page })
     }
 
     /// Prints a line, wrapped to the terminal's width with indented continuation lines.
     pub(crate) fn print_line(&mut self, line: &str) -> Result<(), Failure> {
-        let lines = broken(line, self.look().columns);
+        let lines = broken(line, self.appearance().columns);
         self.print(&(lines.join("\n") + "\n"))
     }
 
@@ -79,27 +84,27 @@ impl Terminal {
     }
 
     /// Prints a line on stderr, ignoring write errors.
-    pub(crate) fn say(&self, text: &str) {
+    pub(crate) fn print_stderr(&self, text: &str) {
         let _ = writeln!(io::stderr().lock(), "{text}");
     }
 
-    /// Like [`Terminal::say`], but prints nothing with `--quiet`.
+    /// Like [`Terminal::print_stderr`], but prints nothing with `--quiet`.
     pub(crate) fn note(&self, text: &str) {
         if !self.quiet {
-            self.say(text);
+            self.print_stderr(text);
         }
     }
 }
 
 /// The verdict of a text report: its first line and any continuation lines, which are indented by four spaces.
-fn verdict(page: &str) -> &str {
+fn verdict_lines(page: &str) -> &str {
     let lines = page.split_inclusive('\n').enumerate();
     let own = lines.take_while(|(index, line)| *index == 0 || line.starts_with("    "));
     &page[..own.map(|(_, line)| line.len()).sum()]
 }
 
 /// Measures the terminal's width by having clap wrap a help text, because the standard library cannot query it.
-fn columns_of_help() -> usize {
+fn terminal_width() -> usize {
     let words = "a ".repeat(500);
     let help =
         clap::Command::new("columns").max_term_width(0).about(words).help_template("{about}").render_help().to_string();
@@ -107,12 +112,12 @@ fn columns_of_help() -> usize {
 }
 
 /// A writer that discards further output once its pipe is closed.
-struct Results<W> {
+struct PipeTolerantWriter<W> {
     out: W,
     closed: bool,
 }
 
-impl<W: Write> Results<W> {
+impl<W: Write> PipeTolerantWriter<W> {
     fn print(&mut self, text: &str) -> io::Result<()> {
         if self.closed {
             return Ok(());
@@ -132,9 +137,9 @@ mod tests {
     use super::*;
 
     /// A writer that accepts the given number of bytes, then fails with the given error kind.
-    struct Failing(usize, io::ErrorKind);
+    struct FailingWriter(usize, io::ErrorKind);
 
-    impl Write for Failing {
+    impl Write for FailingWriter {
         fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
             let taken = bytes.len().min(self.0);
             self.0 -= taken;
@@ -146,17 +151,20 @@ mod tests {
     }
 
     #[test]
-    fn a_verdict_is_the_first_line_with_those_in_which_it_goes_on() {
-        assert_eq!(verdict("✗ REFUTED: it\n    is lost\n  plan: kops\n    more\n"), "✗ REFUTED: it\n    is lost\n");
-        assert_eq!(verdict("✓ HOLDS\n\n    so\n"), "✓ HOLDS\n");
-        assert_eq!(verdict(""), "");
+    fn verdict_is_the_first_line_and_its_continuation_lines() {
+        assert_eq!(
+            verdict_lines("✗ REFUTED: it\n    is lost\n  plan: kops\n    more\n"),
+            "✗ REFUTED: it\n    is lost\n"
+        );
+        assert_eq!(verdict_lines("✓ HOLDS\n\n    so\n"), "✓ HOLDS\n");
+        assert_eq!(verdict_lines(""), "");
     }
 
     #[test]
-    fn a_closed_pipe_ends_quietly_and_a_full_disk_does_not() {
-        let mut piped = Results { out: Failing(3, io::ErrorKind::BrokenPipe), closed: false };
+    fn closed_pipe_is_ignored_but_full_disk_is_an_error() {
+        let mut piped = PipeTolerantWriter { out: FailingWriter(3, io::ErrorKind::BrokenPipe), closed: false };
         assert!(piped.print("abcdef").is_ok() && piped.print("more").is_ok() && piped.closed);
-        let mut full = Results { out: Failing(3, io::ErrorKind::StorageFull), closed: false };
+        let mut full = PipeTolerantWriter { out: FailingWriter(3, io::ErrorKind::StorageFull), closed: false };
         assert!(full.print("abcdef").is_err());
     }
 }

@@ -13,10 +13,10 @@ use rollproof::report::formats::{self, Format};
 use super::aliases::{self, Scope};
 
 /// The highest shard count. No proof has this many batches to distribute.
-const PARTS_MAX: u32 = 10_000;
+const SHARDS_MAX: u32 = 10_000;
 
 /// Parses a report format for `run --write`.
-pub(super) fn format(name: &str) -> Result<&'static Format, String> {
+pub(super) fn run_format(name: &str) -> Result<&'static Format, String> {
     format_among(name, |_| true)
 }
 
@@ -49,7 +49,7 @@ pub(super) fn jobs() -> RangedI64ValueParser<u32> {
 }
 
 /// Parses a fraction greater than 0 and less than 1.
-pub(super) fn share(text: &str) -> Result<f64, String> {
+pub(super) fn fraction(text: &str) -> Result<f64, String> {
     match text.parse::<f64>() {
         Ok(share) if share > 0.0 && share < 1.0 => Ok(share),
         Ok(_) | Err(_) => Err("expected a number greater than 0 and less than 1, such as 0.001".to_owned()),
@@ -57,7 +57,7 @@ pub(super) fn share(text: &str) -> Result<f64, String> {
 }
 
 /// Parses a rate in faults per hour.
-pub(super) fn per_hour(text: &str) -> Result<f64, String> {
+pub(super) fn faults_per_hour(text: &str) -> Result<f64, String> {
     match text.parse::<f64>() {
         Ok(rate) if rate > 0.0 && rate <= RATE_MAX => Ok(rate),
         Ok(_) | Err(_) => {
@@ -73,7 +73,7 @@ pub(super) fn mtbf(text: &str) -> Result<Span, String> {
 }
 
 /// Parses the `--load` multiplier. The lower limit keeps it from removing all traffic.
-pub(super) fn times(text: &str) -> Result<f64, String> {
+pub(super) fn load_factor(text: &str) -> Result<f64, String> {
     match text.parse::<f64>() {
         Ok(times) if (0.001..=1000.0).contains(&times) => Ok(times),
         Ok(_) | Err(_) => Err("expected a load multiplier between 0.001 and 1000, such as 3".to_owned()),
@@ -81,10 +81,10 @@ pub(super) fn times(text: &str) -> Result<f64, String> {
 }
 
 /// Parses a shard such as `2/4`.
-pub(super) fn part(text: &str) -> Result<Part, String> {
+pub(super) fn shard(text: &str) -> Result<Part, String> {
     let numbers = text.split_once('/').and_then(|(number, of)| Some((number.parse().ok()?, of.parse().ok()?)));
     match numbers {
-        Some((number, of)) if (1..=of).contains(&number) && of <= PARTS_MAX => Ok(Part { number, of }),
-        _ => Err(format!("expected K/N for shard K of N, such as 2/4, with N at most {PARTS_MAX}")),
+        Some((number, of)) if (1..=of).contains(&number) && of <= SHARDS_MAX => Ok(Part { number, of }),
+        _ => Err(format!("expected K/N for shard K of N, such as 2/4, with N at most {SHARDS_MAX}")),
     }
 }

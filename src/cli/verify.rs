@@ -9,11 +9,11 @@ use rollproof::scenario::Own;
 use rollproof::{CertificateFile, MODEL_VERSION, Verification};
 use serde_json::json;
 
-use super::args::{Args, Form, Verify};
-use super::exit::{Exit, Failure, failure};
-use super::files::text;
-use super::progress::Told;
-use super::stages::Stages;
+use super::args::{Args, OutputFormat, Verify};
+use super::exit::{Exit, Failure, search_failure};
+use super::files::read_text;
+use super::progress::StageProgress;
+use super::stages::StageTotals;
 use super::terminal::Terminal;
 
 /// Verifies the certificate and prints the result.
@@ -23,22 +23,22 @@ pub(crate) fn verify(args: &Args, asked: &Verify, terminal: &mut Terminal) -> Re
         let help = "pass a certificate.json written by `rollproof prove` with this version of rollproof";
         Failure::Input(format!("error: `{}`: {}\n  help: {help}", escaped(&name), escaped(&why)))
     };
-    let text = text(&asked.certificate).map_err(unusable)?;
+    let text = read_text(&asked.certificate).map_err(unusable)?;
     let file = CertificateFile::from_json(&text).map_err(|error| unusable(error.to_string()))?;
     let (plan, ask) = file.request(&Own::default()).map_err(|why| unusable(why.to_string()))?;
-    let progress = Told::new(terminal.shows_progress());
-    let stages = Stages::of(&ask);
+    let progress = StageProgress::new(terminal.shows_progress());
+    let stages = StageTotals::of(&ask);
     let shown = |what: &str, done, of| {
-        let (what, done, of) = stages.say(what, done, of);
+        let (what, done, of) = stages.adjust_progress(what, done, of);
         progress.set(what, done, of);
     };
     let (jobs, stop) = (asked.jobs.unwrap_or_default() as usize, terminal.interrupt().flag());
     let work = Work { jobs, progress: &shown, stop, over: &|| false, journal: &mut NoJournal };
-    let checked = file.verify_using(&plan, &ask, asked.every as usize, &work).map_err(failure)?;
+    let checked = file.verify_using(&plan, &ask, asked.every as usize, &work).map_err(search_failure)?;
     drop(progress);
     let certificate = &file.certificate;
     match args.output {
-        Form::Json => {
+        OutputFormat::Json => {
             let page = json!({
                 "schema": 1, "holds": checked.is_valid(), "why": checked.discrepancy, "verdict": certificate.verdict,
                 "batches": certificate.batches.len(), "batches_again": checked.batches, "runs_again": checked.runs,
@@ -46,7 +46,7 @@ pub(crate) fn verify(args: &Args, asked: &Verify, terminal: &mut Terminal) -> Re
             });
             terminal.print(&format!("{page:#}\n"))?;
         }
-        Form::Text => terminal.print_line(&summary(certificate, &plan.name, &checked))?,
+        OutputFormat::Text => terminal.print_line(&summary(certificate, &plan.name, &checked))?,
     }
     Ok(if checked.is_valid() { Exit::Holds } else { Exit::Refuted })
 }

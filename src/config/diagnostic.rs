@@ -113,11 +113,11 @@ impl Problem {
 }
 
 /// Maximum number of diagnostics stored. Further ones are only counted, because a broken file can produce a million.
-const KEPT: usize = 10_000;
+const MAX_STORED: usize = 10_000;
 
 /// The stored diagnostics, in the order in which they were reported.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Reported {
+pub(super) struct StoredProblems {
     pub(super) problems: Vec<Problem>,
     /// Indexes into `problems` of the errors about a single malformed value, as opposed to a conflict between values.
     pub(super) misread: Vec<usize>,
@@ -126,7 +126,7 @@ pub(super) struct Reported {
 /// Collects the diagnostics for one input. All readers of the input share it, so it uses interior mutability.
 #[derive(Clone, Debug, Default)]
 pub struct Diagnostics {
-    pub(super) reported: RefCell<Reported>,
+    pub(super) reported: RefCell<StoredProblems>,
     left_out: Cell<usize>,
     damage: RefCell<Vec<(SourceId, usize)>>,
 }
@@ -135,7 +135,7 @@ impl Diagnostics {
     /// Creates an empty collection.
     pub const fn new() -> Diagnostics {
         Diagnostics {
-            reported: RefCell::new(Reported { problems: Vec::new(), misread: Vec::new() }),
+            reported: RefCell::new(StoredProblems { problems: Vec::new(), misread: Vec::new() }),
             left_out: Cell::new(0),
             damage: RefCell::new(Vec::new()),
         }
@@ -144,13 +144,13 @@ impl Diagnostics {
     /// Records a diagnostic.
     pub fn report(&self, problem: Problem) {
         let problems = &mut self.reported.borrow_mut().problems;
-        if problems.len() < KEPT { problems.push(problem) } else { self.leave_out(1) }
+        if problems.len() < MAX_STORED { problems.push(problem) } else { self.count_omitted(1) }
     }
 
     /// Records an error about a malformed value, which the caller then replaces with a default.
-    pub(super) fn misread(&self, problem: Problem) {
+    pub(super) fn report_malformed(&self, problem: Problem) {
         let place = self.reported.borrow().problems.len();
-        if place < KEPT {
+        if place < MAX_STORED {
             self.reported.borrow_mut().misread.push(place);
         }
         self.report(problem);
@@ -167,7 +167,7 @@ impl Diagnostics {
     }
 
     /// Counts diagnostics that are not stored.
-    pub(super) fn leave_out(&self, count: usize) {
+    pub(super) fn count_omitted(&self, count: usize) {
         self.left_out.set(self.left_out.get().saturating_add(count));
     }
 
@@ -205,7 +205,7 @@ impl Diagnostics {
 
     /// Records that a source's structure is broken from byte `from` on, so later keys may be lost or in the wrong
     /// table.
-    pub(super) fn note_damage(&self, source: SourceId, from: usize) {
+    pub(super) fn note_broken_syntax(&self, source: SourceId, from: usize) {
         let mut damage = self.damage.borrow_mut();
         match damage.iter_mut().find(|(known, _)| *known == source) {
             Some((_, start)) => *start = from.min(*start),
@@ -214,13 +214,13 @@ impl Diagnostics {
     }
 
     /// Returns whether broken syntax may have hidden keys, in which case missing keys should not be reported.
-    pub(super) fn is_damaged(&self) -> bool {
+    pub(super) fn has_broken_syntax(&self) -> bool {
         !self.damage.borrow().is_empty()
     }
 
     /// Returns whether `place` follows broken syntax. A key there may belong to another table, so it should not be
     /// reported as unknown.
-    pub(super) fn is_after_damage(&self, place: Place) -> bool {
+    pub(super) fn follows_broken_syntax(&self, place: Place) -> bool {
         let Place::At(source, span) = place else { return false };
         self.damage.borrow().iter().any(|&(damaged, from)| source == damaged && span.end >= from)
     }
@@ -231,7 +231,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn problems_come_in_the_order_of_the_text() {
+    fn diagnostics_are_sorted_by_source_position() {
         let all = Diagnostics::new();
         let at = |source, start| Place::At(SourceId(source), TextSpan::new(start, start + 1));
         all.report(Problem::error("E1", "nowhere", Place::Nowhere));

@@ -1,7 +1,7 @@
 //! Detects UTF-16 text, which `>` writes in Windows PowerShell, and files that are not text at all.
 
 /// Magic numbers of binary formats that users may pass by mistake, each with a description.
-const FORMATS: [(&[u8], &str); 5] = [
+const BINARY_FORMATS: [(&[u8], &str); 5] = [
     (b"PK\x03\x04", "a zip archive"),
     (b"\x1f\x8b", "a gzip archive"),
     (b"%PDF-", "a PDF"),
@@ -10,11 +10,11 @@ const FORMATS: [(&[u8], &str); 5] = [
 ];
 
 /// Number of leading bytes that are scanned to detect a binary file.
-const LOOKED_AT: usize = 4096;
+const SNIFF_BYTES: usize = 4096;
 
 /// Detects UTF-16 from a byte order mark or the pattern of zero bytes. Returns whether it is big-endian, or `None` if
 /// the bytes are not UTF-16.
-fn is_big_endian(bytes: &[u8]) -> Option<bool> {
+fn utf16_is_big_endian(bytes: &[u8]) -> Option<bool> {
     match bytes {
         [0xff, 0xfe, ..] => Some(false),
         [0xfe, 0xff, ..] => Some(true),
@@ -27,7 +27,7 @@ fn is_big_endian(bytes: &[u8]) -> Option<bool> {
 
 /// Decodes the bytes if they look like UTF-16. `None` means that the caller should try UTF-8.
 pub fn utf16(bytes: &[u8]) -> Option<String> {
-    let big = is_big_endian(bytes)?;
+    let big = utf16_is_big_endian(bytes)?;
     let unit =
         |pair: &[u8]| if big { u16::from_be_bytes([pair[0], pair[1]]) } else { u16::from_le_bytes([pair[0], pair[1]]) };
     Some(char::decode_utf16(bytes.chunks_exact(2).map(unit)).map(|c| c.unwrap_or('\u{fffd}')).collect())
@@ -37,13 +37,13 @@ pub fn utf16(bytes: &[u8]) -> Option<String> {
 ///
 /// Text with a stray invalid byte gives `None`, so that the caller can report that byte's location.
 pub fn no_text(bytes: &[u8]) -> Option<(String, &'static str)> {
-    if let Some((_, what)) = FORMATS.iter().find(|(begin, _)| bytes.starts_with(begin)) {
+    if let Some((_, what)) = BINARY_FORMATS.iter().find(|(begin, _)| bytes.starts_with(begin)) {
         return Some((
             format!("the file is {what}, not a text file"),
             "provide a plain text file; if this is an archive, extract it first",
         ));
     }
-    let begin = &bytes[..bytes.len().min(LOOKED_AT)];
+    let begin = &bytes[..bytes.len().min(SNIFF_BYTES)];
     let controls = begin.iter().filter(|byte| **byte < 0x20 && !byte.is_ascii_whitespace()).count();
     let is_binary = controls * 8 > begin.len() || (begin.contains(&0) && std::str::from_utf8(bytes).is_err());
     is_binary.then(|| ("the file is binary, not text".to_owned(), "provide a UTF-8 text file"))
@@ -54,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn utf16_is_read_in_both_orders_with_and_without_a_mark() {
+    fn utf16_is_decoded_in_both_byte_orders_with_and_without_a_bom() {
         let text = "kind: Größe\r\n";
         let units: Vec<u16> = text.encode_utf16().collect();
         let little: Vec<u8> = units.iter().flat_map(|unit| unit.to_le_bytes()).collect();
@@ -69,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn files_of_other_kinds_are_named_and_text_with_a_stray_byte_is_left_to_its_reader() {
+    fn binary_formats_are_identified_but_text_with_a_stray_byte_is_not() {
         let said = |bytes: &[u8]| no_text(bytes).map(|(what, _)| what);
         assert!(said(b"PK\x03\x04\x14\0\0\0plan.toml").is_some_and(|what| what.contains("a zip archive")));
         assert!(

@@ -19,7 +19,7 @@ pub fn escaped(text: &str) -> Cow<'_, str> {
 }
 
 /// Formats the text as one POSIX shell word: [`escaped`], and single-quoted unless all its characters are shell-safe.
-pub(crate) fn shell_word(text: &str) -> String {
+pub(crate) fn shell_quote(text: &str) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.' | '/' | ',' | ':' | '=' | '+' | '@');
     match !text.is_empty() && text.chars().all(plain) {
         true => text.to_owned(),
@@ -45,7 +45,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn escapes_reversals_and_line_breaks_become_visible() {
+    fn control_codes_bidi_overrides_and_line_breaks_are_escaped() {
         assert_eq!(escaped("\u{1b}[2Ja\tb\nc"), "\\u{1b}[2Ja\\tb\\nc");
         assert_eq!(escaped("a\u{202e}b\u{2067}\u{2028}\u{85}"), "a\\u{202e}b\\u{2067}\\u{2028}\\u{85}");
         assert!(matches!(escaped("größer — 東京"), Cow::Borrowed(_)));

@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 use super::diagnostic::{Diagnostics, Place, Problem, code};
 use super::nearest::nearest;
 use super::quantity;
-use super::reader::{Reader, listed};
+use super::reader::{Reader, backticked_list};
 use super::resource::Resource;
 use super::value::{Key, Value, ValueKind};
 use crate::base::{IntOrPercent, Rate, Ratio, Span, Version};
@@ -25,7 +25,7 @@ pub struct Item<'a> {
 }
 
 /// The table keys that select the kind of a distribution.
-const DIST_FORMS: [&str; 4] = ["fixed", "uniform", "exponential", "lognormal"];
+const DISTRIBUTION_KEYS: [&str; 4] = ["fixed", "uniform", "exponential", "lognormal"];
 
 impl<'a> Item<'a> {
     pub(super) const fn new(
@@ -74,7 +74,7 @@ impl<'a> Item<'a> {
 
     /// Reads a string.
     pub fn string(&self) -> Option<&'a str> {
-        let ValueKind::String(text) = &self.value?.kind else { return self.wrong("a quoted string") };
+        let ValueKind::String(text) = &self.value?.kind else { return self.report_wrong_type("a quoted string") };
         Some(text)
     }
 
@@ -82,22 +82,26 @@ impl<'a> Item<'a> {
     pub fn names(&self) -> Option<Vec<&'a str>> {
         let wanted = "a quoted name or a list of names";
         let ValueKind::Array(_) = &self.value?.kind else {
-            return if self.is_string() { self.string().map(|name| vec![name]) } else { self.wrong(wanted) };
+            return if self.is_string() {
+                self.string().map(|name| vec![name])
+            } else {
+                self.report_wrong_type(wanted)
+            };
         };
         let items = self.items();
         let names: Vec<&str> = items.iter().filter_map(Item::string).collect();
         if names.is_empty() && items.is_empty() {
-            return self.unfit("the list must contain at least one name");
+            return self.report_invalid("the list must contain at least one name");
         }
         if let Some(at) = (1..names.len()).find(|at| names[..*at].contains(&names[*at])) {
-            return self.unfit(&format!("`{}` is listed twice", names[at]));
+            return self.report_invalid(&format!("`{}` is listed twice", names[at]));
         }
         (names.len() == items.len()).then_some(names)
     }
 
     /// Reads a boolean.
     pub fn bool(&self) -> Option<bool> {
-        let ValueKind::Bool(flag) = self.value?.kind else { return self.wrong("`true` or `false`") };
+        let ValueKind::Bool(flag) = self.value?.kind else { return self.report_wrong_type("`true` or `false`") };
         Some(flag)
     }
 
@@ -112,10 +116,10 @@ impl<'a> Item<'a> {
             0..=0x7fff_ffff_ffff_fffe => format!("a whole number from {} to {}", range.start(), range.end()),
             _ => format!("a whole number of at least {}", range.start()),
         };
-        let ValueKind::Integer(number) = self.value?.kind else { return self.wrong(&wanted()) };
+        let ValueKind::Integer(number) = self.value?.kind else { return self.report_wrong_type(&wanted()) };
         match u64::try_from(number) {
             Ok(number) if range.contains(&number) => Some(number),
-            Ok(_) | Err(_) => self.wrong_value(&wanted()),
+            Ok(_) | Err(_) => self.report_wrong_value(&wanted()),
         }
     }
 
@@ -130,9 +134,11 @@ impl<'a> Item<'a> {
             // As in Kubernetes, where `cpu: 0.5` is half a core.
             ValueKind::Float(cores) if of == Resource::Cpu => of.read(&cores.to_string()),
             ValueKind::String(text) => of.read(text),
-            _ => return self.wrong(&wanted()),
+            _ => return self.report_wrong_type(&wanted()),
         };
-        let Some(number) = number.filter(|number| range.contains(number)) else { return self.wrong_value(&wanted()) };
+        let Some(number) = number.filter(|number| range.contains(number)) else {
+            return self.report_wrong_value(&wanted());
+        };
         let is_plain = matches!(self.value?.kind, ValueKind::Integer(_));
         if is_plain && (1..rare).contains(&number) {
             let message = format!("`{}` is {number} without a unit, so it is read as {unit}", self.path);
@@ -149,8 +155,8 @@ impl<'a> Item<'a> {
             let message = format!("`{}` has no unit", self.path);
             return self.report(Problem::error(code::TYPE, message, self.place()), format!("write \"{number}s\""));
         }
-        let ValueKind::String(text) = kind else { return self.wrong("a duration such as \"90s\"") };
-        self.checked(quantity::span(text))
+        let ValueKind::String(text) = kind else { return self.report_wrong_type("a duration such as \"90s\"") };
+        self.ok_or_report(quantity::span(text))
     }
 
     /// Reads a duration within `range`.
@@ -163,19 +169,19 @@ impl<'a> Item<'a> {
             end if end >= quantity::LONGEST => format!("a duration of at least {}", range.start()),
             end => format!("a duration from {} to {end}", range.start()),
         };
-        self.wrong_value(&wanted)
+        self.report_wrong_value(&wanted)
     }
 
     /// Reads a ratio: a percentage such as `"25%"`, or a number from 0 to 1.
     pub fn ratio(&self) -> Option<Ratio> {
         let kind = &self.value?.kind;
         if let ValueKind::String(text) = kind {
-            return self.checked(quantity::percentage(text));
+            return self.ok_or_report(quantity::percentage(text));
         }
-        let Some(number) = number_of(kind) else {
-            return self.wrong("a number from 0 to 1, or a percentage such as \"25%\"");
+        let Some(number) = as_f64(kind) else {
+            return self.report_wrong_type("a number from 0 to 1, or a percentage such as \"25%\"");
         };
-        self.checked(quantity::fraction(number))
+        self.ok_or_report(quantity::fraction(number))
     }
 
     /// Reads a count or a whole percentage such as `"25%"`, like `maxUnavailable` in Kubernetes.
@@ -183,35 +189,37 @@ impl<'a> Item<'a> {
         let wanted = "a count or a whole percentage such as \"25%\"";
         let kind = &self.value?.kind;
         if let ValueKind::String(text) = kind {
-            return self.checked(quantity::whole_percentage(text));
+            return self.ok_or_report(quantity::whole_percentage(text));
         }
-        let ValueKind::Integer(number) = kind else { return self.wrong(wanted) };
+        let ValueKind::Integer(number) = kind else { return self.report_wrong_type(wanted) };
         // Kubernetes stores this as a signed 32-bit integer.
         match i32::try_from(*number).map(u32::try_from) {
             Ok(Ok(count)) => Some(IntOrPercent::Int(count)),
-            Ok(Err(_)) | Err(_) => self.wrong_value(wanted),
+            Ok(Err(_)) | Err(_) => self.report_wrong_value(wanted),
         }
     }
 
     /// Reads a rate per second, from 0 to one billion, rounded to six decimal places.
     pub fn rate(&self) -> Option<Rate> {
-        let Some(number) = number_of(&self.value?.kind) else { return self.wrong("a number (a rate per second)") };
-        self.checked(quantity::rate(number))
+        let Some(number) = as_f64(&self.value?.kind) else {
+            return self.report_wrong_type("a number (a rate per second)");
+        };
+        self.ok_or_report(quantity::rate(number))
     }
 
     /// An integer or a float within a range.
     pub(crate) fn number(&self, range: RangeInclusive<f64>) -> Option<f64> {
         let wanted = format!("a number from {} to {}", range.start(), range.end());
-        let Some(number) = number_of(&self.value?.kind) else { return self.wrong(&wanted) };
-        if range.contains(&number) { Some(number) } else { self.wrong_value(&wanted) }
+        let Some(number) = as_f64(&self.value?.kind) else { return self.report_wrong_type(&wanted) };
+        if range.contains(&number) { Some(number) } else { self.report_wrong_value(&wanted) }
     }
 
     /// Reads a version, such as `"1.14.10"`.
     pub fn version(&self) -> Option<Version> {
         let ValueKind::String(text) = &self.value?.kind else {
-            return self.wrong("a version in quotes, such as \"1.14.10\"");
+            return self.report_wrong_type("a version in quotes, such as \"1.14.10\"");
         };
-        self.checked(text.parse::<Version>())
+        self.ok_or_report(text.parse::<Version>())
     }
 
     /// Reads a Kubernetes-style name: an RFC 1123 label.
@@ -230,15 +238,15 @@ impl<'a> Item<'a> {
     pub fn choice<T: Clone>(&self, offered: &[(&str, T)]) -> Option<T> {
         let names: Vec<&str> = offered.iter().map(|(name, _)| *name).collect();
         let ValueKind::String(text) = &self.value?.kind else {
-            return self.wrong(&format!("one of {}", listed(&names)));
+            return self.report_wrong_type(&format!("one of {}", backticked_list(&names)));
         };
         if let Some((_, chosen)) = offered.iter().find(|(name, _)| name == text) {
             return Some(chosen.clone());
         }
-        let message = format!("`{}` cannot be \"{}\"", self.path, super::value::shortened(text));
+        let message = format!("`{}` cannot be \"{}\"", self.path, super::value::truncated(text));
         let help = match nearest(text, names.iter().copied()) {
-            Some(meant) => format!("did you mean \"{meant}\"? Valid values: {}", listed(&names)),
-            None => format!("valid values: {}", listed(&names)),
+            Some(meant) => format!("did you mean \"{meant}\"? Valid values: {}", backticked_list(&names)),
+            None => format!("valid values: {}", backticked_list(&names)),
         };
         self.report(Problem::error(code::UNKNOWN_CHOICE, message, self.place()), help)
     }
@@ -252,10 +260,12 @@ impl<'a> Item<'a> {
             return self.span().map(Dist::Fixed);
         }
         let ValueKind::Table(table) = kind else {
-            return self.wrong("a duration such as \"40s\" or a distribution such as { uniform = [\"1s\", \"2s\"] }");
+            return self.report_wrong_type(
+                "a duration such as \"40s\" or a distribution such as { uniform = [\"1s\", \"2s\"] }",
+            );
         };
-        let mut reader = Reader::within(table, self.path.clone(), self.problems);
-        let form = reader.one_of(&DIST_FORMS);
+        let mut reader = Reader::for_table(table, self.path.clone(), self.problems);
+        let form = reader.one_of(&DISTRIBUTION_KEYS);
         reader.finish();
         let (form, item) = form?;
         match form {
@@ -269,16 +279,16 @@ impl<'a> Item<'a> {
     fn uniform(&self) -> Option<Dist> {
         let wanted = "an array of two durations, minimum first";
         if !self.value.is_some_and(|value| matches!(value.kind, ValueKind::Array(_))) {
-            return self.wrong(wanted);
+            return self.report_wrong_type(wanted);
         }
         let ends = self.items();
         let [low, high] = ends.as_slice() else {
-            return self.unfit(&format!("expected {wanted}, but the array's length is {}", ends.len()));
+            return self.report_invalid(&format!("expected {wanted}, but the array's length is {}", ends.len()));
         };
         let (low, high) = (low.span(), high.span());
         let (low, high) = (low?, high?);
         if low > high {
-            return self.unfit("the minimum (first duration) is greater than the maximum (second)");
+            return self.report_invalid("the minimum (first duration) is greater than the maximum (second)");
         }
         Some(Dist::Uniform { low, high })
     }
@@ -300,7 +310,7 @@ impl<'a> Item<'a> {
         reader.finish();
         let (median, p99) = (median?, p99?);
         if p99 < median {
-            return self.unfit("`p99` must not be less than `median`");
+            return self.report_invalid("`p99` must not be less than `median`");
         }
         Some(Dist::LogNormal { median, p99 })
     }
@@ -310,7 +320,7 @@ impl<'a> Item<'a> {
     pub fn items(&self) -> Vec<Item<'a>> {
         let Some(value) = self.value else { return Vec::new() };
         let ValueKind::Array(values) = &value.kind else {
-            let _: Option<()> = self.wrong("an array");
+            let _: Option<()> = self.report_wrong_type("an array");
             return Vec::new();
         };
         let item =
@@ -320,8 +330,8 @@ impl<'a> Item<'a> {
 
     /// Returns a reader for the value, which must be a table.
     pub fn table(&self) -> Option<Reader<'a>> {
-        let ValueKind::Table(table) = &self.value?.kind else { return self.wrong("a table") };
-        Some(Reader::within(table, self.path.clone(), self.problems))
+        let ValueKind::Table(table) = &self.value?.kind else { return self.report_wrong_type("a table") };
+        Some(Reader::for_table(table, self.path.clone(), self.problems))
     }
 
     /// Like `table`, for a key that also accepts the keyword `word`, as in `pdb = "none"`. The caller checks for the
@@ -329,7 +339,7 @@ impl<'a> Item<'a> {
     pub fn table_or(&self, word: &str) -> Option<Reader<'a>> {
         match &self.value?.kind {
             ValueKind::Table(_) => self.table(),
-            _ => self.wrong(&format!("a table or \"{word}\"")),
+            _ => self.report_wrong_type(&format!("a table or \"{word}\"")),
         }
     }
 
@@ -344,53 +354,53 @@ impl<'a> Item<'a> {
     }
 
     /// Reports a type error, unless the value already failed to parse.
-    fn wrong<T>(&self, wanted: &str) -> Option<T> {
-        self.mismatch(code::TYPE, wanted)
+    fn report_wrong_type<T>(&self, wanted: &str) -> Option<T> {
+        self.report_mismatch(code::TYPE, wanted)
     }
 
-    fn wrong_value<T>(&self, wanted: &str) -> Option<T> {
-        self.mismatch(code::VALUE, wanted)
+    fn report_wrong_value<T>(&self, wanted: &str) -> Option<T> {
+        self.report_mismatch(code::VALUE, wanted)
     }
 
-    fn mismatch<T>(&self, code: &'static str, wanted: &str) -> Option<T> {
+    fn report_mismatch<T>(&self, code: &'static str, wanted: &str) -> Option<T> {
         let value = self.value.filter(|value| value.kind != ValueKind::Invalid)?;
         let message = format!("`{}` must be {wanted}, found {}", self.path, value.described());
         let problem = Problem::error(code, message, self.place());
         let unquoted = match &value.kind {
-            ValueKind::String(text) if code == code::TYPE => unquoted(text),
+            ValueKind::String(text) if code == code::TYPE => suggest_unquoted(text),
             _ => None,
         };
-        self.problems.misread(match unquoted {
+        self.problems.report_malformed(match unquoted {
             Some(plain) => problem.help(format!("write the value without quotes: {plain}")),
             None => problem,
         });
         None
     }
 
-    pub(crate) fn unfit<T>(&self, what: &str) -> Option<T> {
-        self.misread(code::VALUE, format!("`{}`: {what}", self.path))
+    pub(crate) fn report_invalid<T>(&self, what: &str) -> Option<T> {
+        self.report_malformed(code::VALUE, format!("`{}`: {what}", self.path))
     }
 
-    fn checked<T>(&self, result: Result<T, impl Display>) -> Option<T> {
+    fn ok_or_report<T>(&self, result: Result<T, impl Display>) -> Option<T> {
         match result {
             Ok(value) => Some(value),
-            Err(reason) => self.misread(code::VALUE, format!("`{}`: {reason}", self.path)),
+            Err(reason) => self.report_malformed(code::VALUE, format!("`{}`: {reason}", self.path)),
         }
     }
 
-    fn misread<T>(&self, code: &'static str, message: String) -> Option<T> {
-        self.problems.misread(Problem::error(code, message, self.place()));
+    fn report_malformed<T>(&self, code: &'static str, message: String) -> Option<T> {
+        self.problems.report_malformed(Problem::error(code, message, self.place()));
         None
     }
 
     fn report<T>(&self, problem: Problem, help: impl Into<String>) -> Option<T> {
-        self.problems.misread(problem.help(help));
+        self.problems.report_malformed(problem.help(help));
         None
     }
 }
 
 /// Returns the unquoted value to suggest if the string holds an integer or a boolean (including `yes` and `no`).
-fn unquoted(text: &str) -> Option<&str> {
+fn suggest_unquoted(text: &str) -> Option<&str> {
     match text.trim() {
         "yes" => Some("true"),
         "no" => Some("false"),
@@ -400,7 +410,7 @@ fn unquoted(text: &str) -> Option<&str> {
 }
 
 /// Converts an integer or float to `f64`. Integers are exact below 2^53, which is above every limit applied to them.
-fn number_of(kind: &ValueKind) -> Option<f64> {
+fn as_f64(kind: &ValueKind) -> Option<f64> {
     if let ValueKind::Integer(number) = kind {
         return Some(*number as f64);
     }

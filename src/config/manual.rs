@@ -12,10 +12,10 @@ use super::value::{Value, ValueKind};
 const WIDTH: usize = 80;
 
 /// JSON Schema pattern for a duration: numbers with units, or `0`.
-const DURATION: &str = r"^\s*(0|([0-9]+(\.[0-9]+)?\s*[a-zµ]+\s*)+)$";
+const DURATION_PATTERN: &str = r"^\s*(0|([0-9]+(\.[0-9]+)?\s*[a-zµ]+\s*)+)$";
 
 /// JSON Schema pattern for a CPU or memory quantity.
-const RESOURCE: &str = r"^\s*([0-9]+\.?[0-9]*|\.[0-9]+)([eE][0-9]+)?([KMGTPE]i|[numkMGTP])?\s*$";
+const QUANTITY_PATTERN: &str = r"^\s*([0-9]+\.?[0-9]*|\.[0-9]+)([eE][0-9]+)?([KMGTPE]i|[numkMGTP])?\s*$";
 
 /// Returns the JSON Schema (draft 2020-12) of the TOML table that holds the entry's settings.
 pub fn schema(entry: &Entry) -> Json {
@@ -37,8 +37,12 @@ fn setting_schema(setting: &Setting) -> Json {
     let (table, _) = setting.default_table();
     if let (Some(fields), Some(default)) = (schema.as_object_mut(), table.get(setting.key)) {
         let unit = if setting.unit.is_empty() { String::new() } else { format!(" Unit: {}.", setting.unit) };
-        let about =
-            format!("{} {}.{unit} Default from: {}", setting.about, capital(&setting.kind.described()), setting.source);
+        let about = format!(
+            "{} {}.{unit} Default from: {}",
+            setting.about,
+            capitalize(&setting.kind.describe()),
+            setting.source
+        );
         fields.insert("description".to_owned(), Json::String(about));
         fields.insert("default".to_owned(), json_of(default));
     }
@@ -46,13 +50,13 @@ fn setting_schema(setting: &Setting) -> Json {
 }
 
 fn kind_schema(kind: Kind) -> Json {
-    let duration = || json!({ "type": "string", "pattern": DURATION });
+    let duration = || json!({ "type": "string", "pattern": DURATION_PATTERN });
     match kind {
         Kind::Duration { .. } => duration(),
         Kind::Count { min, max } => json!({ "type": "integer", "minimum": min, "maximum": max }),
         Kind::Resource { min, max, .. } => json!({ "anyOf": [
             { "type": "number", "minimum": min, "maximum": max },
-            { "type": "string", "pattern": RESOURCE },
+            { "type": "string", "pattern": QUANTITY_PATTERN },
         ] }),
         Kind::IntOrPercent => json!({ "anyOf": [
             { "type": "integer", "minimum": 0, "maximum": i32::MAX },
@@ -78,14 +82,16 @@ fn kind_schema(kind: Kind) -> Json {
             "properties": {
                 "fixed": duration(),
                 "uniform": { "type": "array", "items": duration(), "minItems": 2, "maxItems": 2 },
-                "exponential": closed(&json!({ "mean": duration(), "base": duration() }), &["mean"]),
-                "lognormal": closed(&json!({ "median": duration(), "p99": duration() }), &["median", "p99"]),
+                "exponential": closed_object_schema(&json!({ "mean": duration(), "base": duration() }), &["mean"]),
+                "lognormal": closed_object_schema(
+                    &json!({ "median": duration(), "p99": duration() }), &["median", "p99"]
+                ),
             },
         }] }),
     }
 }
 
-fn closed(properties: &Json, required: &[&str]) -> Json {
+fn closed_object_schema(properties: &Json, required: &[&str]) -> Json {
     json!({ "type": "object", "properties": properties, "required": required, "additionalProperties": false })
 }
 
@@ -128,7 +134,7 @@ pub fn manual_within(entry: &Entry, columns: usize) -> String {
         push_paragraph(&mut text, 2, &format!("{} = {}", setting.key, setting.default));
         push_paragraph(&mut text, 6, setting.about);
         let unit = if setting.unit.is_empty() { String::new() } else { format!(" Unit: {}.", setting.unit) };
-        push_paragraph(&mut text, 6, &format!("{}.{unit}", capital(&setting.kind.described())));
+        push_paragraph(&mut text, 6, &format!("{}.{unit}", capitalize(&setting.kind.describe())));
         push_paragraph(&mut text, 6, &format!("Default from: {}", setting.source));
     }
     if !entry.sources.is_empty() {
@@ -142,7 +148,7 @@ pub fn manual_within(entry: &Entry, columns: usize) -> String {
 
 /// Formats each setting as a line of TOML. Default values are followed by a comment that cites their source.
 pub fn resolved(values: &Values) -> Vec<String> {
-    let line = |(setting, field): (&'static Setting, &super::settings::Field)| {
+    let line = |(setting, field): (&'static Setting, &super::settings::SettingValue)| {
         let line = format!("{} = {}", setting.key, field.text);
         match field.given {
             Some(_) => line,
@@ -162,22 +168,22 @@ fn push_paragraph(text: &mut String, (indent, columns): (usize, usize), paragrap
     }
 }
 
-fn capital(text: &str) -> String {
+fn capitalize(text: &str) -> String {
     let mut letters = text.chars();
     letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::settings::tests::SOUND;
+    use super::super::settings::tests::VALID_ENTRY;
     use super::*;
     use crate::config::{Diagnostics, Reader, Sources, parse, read};
 
     #[test]
     fn the_manual_names_every_setting_with_default_range_unit_and_source() {
-        let text = manual(&SOUND);
+        let text = manual(&VALID_ENTRY);
         assert!(text.lines().all(|line| line.chars().count() <= WIDTH), "{text}");
-        for setting in SOUND.settings {
+        for setting in VALID_ENTRY.settings {
             assert!(text.contains(&format!("  {} = {}\n", setting.key, setting.default)), "{text}");
         }
         let first = "  batch = 1
@@ -190,10 +196,10 @@ mod tests {
     }
 
     #[test]
-    fn the_schema_closes_the_table_and_gives_every_default() {
-        let schema = schema(&SOUND);
+    fn the_schema_forbids_unknown_keys_and_lists_every_default() {
+        let schema = schema(&VALID_ENTRY);
         assert_eq!(schema["additionalProperties"], json!(false));
-        assert_eq!(schema["properties"].as_object().map(Map::len), Some(SOUND.settings.len()));
+        assert_eq!(schema["properties"].as_object().map(Map::len), Some(VALID_ENTRY.settings.len()));
         assert_eq!(schema["properties"]["batch"]["maximum"], json!(100));
         assert_eq!(schema["properties"]["order"]["enum"], json!(["oldest", "random"]));
         assert_eq!(schema["properties"]["boot"]["default"], json!({ "uniform": ["30s", "60s"] }));
@@ -201,17 +207,17 @@ mod tests {
 
     #[test]
     fn resolved_settings_read_back_equal() {
-        let lines = resolved(&SOUND.defaults());
+        let lines = resolved(&VALID_ENTRY.defaults());
         assert_eq!(lines[1], "drain_timeout = \"10m\"  # default: kubectl drain --help");
         let (mut sources, problems) = (Sources::new(), Diagnostics::new());
         let id = sources.add("x", &lines.join("\n"));
         let table = parse(&sources, id, &problems);
         let mut reader = Reader::new(&table, &problems);
-        let again = read(&SOUND, &mut reader);
+        let again = read(&VALID_ENTRY, &mut reader);
         reader.finish();
         assert!(problems.is_empty());
         let given = resolved(&again);
         assert_eq!(given[1], "drain_timeout = \"10m\"");
-        assert_eq!(given.len(), SOUND.settings.len());
+        assert_eq!(given.len(), VALID_ENTRY.settings.len());
     }
 }

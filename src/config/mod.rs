@@ -25,10 +25,10 @@ pub mod table;
 pub(crate) mod taint;
 pub mod value;
 
-mod alike;
 #[cfg(test)]
 mod bad_inputs;
-mod followers;
+mod cascading;
+mod grouping;
 mod item;
 mod manual;
 #[cfg(test)]

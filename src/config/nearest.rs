@@ -7,26 +7,26 @@
 /// wins a tie.
 pub fn nearest<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     /// Longer names are skipped, to bound the work.
-    const LONGEST: usize = 64;
-    let (wanted, length) = (plain(name), name.chars().count());
-    if length > LONGEST {
+    const MAX_NAME_LEN: usize = 64;
+    let (wanted, length) = (normalize(name), name.chars().count());
+    if length > MAX_NAME_LEN {
         return None;
     }
     let edits_if_close = |candidate: &str| {
         let candidate_length = candidate.chars().count();
         let longer = length.max(candidate_length);
         let allowed = (longer / 3).max(1);
-        if longer > LONGEST || length.abs_diff(candidate_length) > allowed {
+        if longer > MAX_NAME_LEN || length.abs_diff(candidate_length) > allowed {
             return None;
         }
         // Require some overlap: any single letter is one edit away from any other.
-        Some(strsim::osa_distance(&wanted, &plain(candidate))).filter(|edits| *edits <= allowed && *edits < longer)
+        Some(strsim::osa_distance(&wanted, &normalize(candidate))).filter(|edits| *edits <= allowed && *edits < longer)
     };
     let close = candidates.into_iter().filter_map(|candidate| Some((edits_if_close(candidate)?, candidate)));
     close.min_by_key(|(edits, _)| *edits).map(|(_, candidate)| candidate)
 }
 
-fn plain(name: &str) -> String {
+fn normalize(name: &str) -> String {
     name.to_ascii_lowercase().replace('-', "_")
 }
 
@@ -35,7 +35,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_slip_of_the_keyboard_finds_its_name() {
+    fn a_typo_suggests_the_intended_name() {
         let keys = ["replicas", "grace", "pre_stop", "rollout"];
         assert_eq!(nearest("replicsa", keys), Some("replicas"));
         assert_eq!(nearest("Replica", keys), Some("replicas"));
@@ -44,7 +44,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_far_from_all_names_gets_no_suggestion() {
+    fn a_name_unlike_all_known_ones_gets_no_suggestion() {
         assert_eq!(nearest("budget", ["replicas", "grace"]), None);
         assert_eq!(nearest("a", ["b"]), None);
         assert_eq!(nearest("", ["b"]), None);

@@ -5,9 +5,9 @@
 pub const MAX_DEPTH: usize = 64;
 
 /// Returns the byte offset at which the nesting first exceeds [`MAX_DEPTH`], if it does.
-pub(super) fn too_deep(text: &str) -> Option<usize> {
-    let mut scan = Scan::new(text.as_bytes());
-    while let Some(at) = scan.step() {
+pub(super) fn first_too_deep_offset(text: &str) -> Option<usize> {
+    let mut scan = NestingScanner::new(text.as_bytes());
+    while let Some(at) = scan.next_token() {
         if scan.depth() > MAX_DEPTH {
             return Some(at);
         }
@@ -16,11 +16,11 @@ pub(super) fn too_deep(text: &str) -> Option<usize> {
 }
 
 /// For each byte offset in `places` (ascending), returns the offset of the innermost bracket or brace still open there.
-pub(super) fn open_before(text: &str, places: impl IntoIterator<Item = usize>) -> Vec<Option<usize>> {
-    let mut scan = Scan::new(text.as_bytes());
+pub(super) fn enclosing_brackets(text: &str, places: impl IntoIterator<Item = usize>) -> Vec<Option<usize>> {
+    let mut scan = NestingScanner::new(text.as_bytes());
     let mut open = None;
     let mut answer = |until: usize| {
-        while scan.at < until && scan.step().is_some() {
+        while scan.at < until && scan.next_token().is_some() {
             if scan.at <= until {
                 open = scan.open.last().map(|level| level.start);
             }
@@ -32,7 +32,7 @@ pub(super) fn open_before(text: &str, places: impl IntoIterator<Item = usize>) -
 
 /// One nesting level: an unclosed bracket or brace, or the top level of the document.
 #[derive(Clone, Copy, Default)]
-struct Level {
+struct NestingLevel {
     start: usize,
     closed_by: u8,
     /// Number of dots so far in the current dotted key.
@@ -41,23 +41,23 @@ struct Level {
     in_value: bool,
 }
 
-struct Scan<'a> {
+struct NestingScanner<'a> {
     bytes: &'a [u8],
     at: usize,
-    ground: Level,
-    open: Vec<Level>,
+    ground: NestingLevel,
+    open: Vec<NestingLevel>,
     dots: usize,
     header: usize,
     in_header: bool,
     line_is_blank: bool,
 }
 
-impl<'a> Scan<'a> {
-    fn new(bytes: &'a [u8]) -> Scan<'a> {
-        Scan {
+impl<'a> NestingScanner<'a> {
+    fn new(bytes: &'a [u8]) -> NestingScanner<'a> {
+        NestingScanner {
             bytes,
             at: 0,
-            ground: Level::default(),
+            ground: NestingLevel::default(),
             open: Vec::new(),
             dots: 0,
             header: 0,
@@ -71,7 +71,7 @@ impl<'a> Scan<'a> {
     }
 
     /// Consumes one token and returns its start offset.
-    fn step(&mut self) -> Option<usize> {
+    fn next_token(&mut self) -> Option<usize> {
         let at = self.at;
         let byte = *self.bytes.get(at)?;
         self.at += 1;
@@ -79,22 +79,22 @@ impl<'a> Scan<'a> {
             b' ' | b'\t' | b'\r' => return Some(at),
             b'\n' => self.end_of_line(),
             b'#' => self.skip_to(|b| b == b'\n'),
-            b'"' | b'\'' => self.string(byte),
+            b'"' | b'\'' => self.skip_string(byte),
             b'[' if self.open.is_empty() && self.line_is_blank => self.start_header(),
             b'[' | b'{' if !self.in_header => {
                 let closed_by = if byte == b'[' { b']' } else { b'}' };
-                self.open.push(Level { start: at, closed_by, dots: 0, in_value: byte == b'[' });
+                self.open.push(NestingLevel { start: at, closed_by, dots: 0, in_value: byte == b'[' });
             }
             b']' | b'}' if self.open.last().is_some_and(|level| level.closed_by == byte) => {
                 self.end_of_key();
                 self.open.pop();
             }
             b'.' if self.in_header => self.header += 1,
-            b'.' if !self.level().in_value => {
-                self.level().dots += 1;
+            b'.' if !self.current_level().in_value => {
+                self.current_level().dots += 1;
                 self.dots += 1;
             }
-            b'=' => self.level().in_value = true,
+            b'=' => self.current_level().in_value = true,
             b',' => self.end_of_key(),
             b'[' | b'{' | b']' | b'}' | b'.' => {}
             _ => self.skip_to(|b| b" \t\r\n#.=,[]{}".contains(&b)),
@@ -105,12 +105,12 @@ impl<'a> Scan<'a> {
         Some(at)
     }
 
-    fn level(&mut self) -> &mut Level {
+    fn current_level(&mut self) -> &mut NestingLevel {
         self.open.last_mut().unwrap_or(&mut self.ground)
     }
 
     fn end_of_key(&mut self) {
-        let level = self.level();
+        let level = self.current_level();
         let dots = std::mem::take(&mut level.dots);
         level.in_value = level.closed_by == b']';
         self.dots -= dots;
@@ -140,7 +140,7 @@ impl<'a> Scan<'a> {
 
     /// Skips any of TOML's four kinds of string. As in the parser's error recovery, an unterminated string ends at the
     /// end of the line, or at the end of the text if it is a multi-line string.
-    fn string(&mut self, quote: u8) {
+    fn skip_string(&mut self, quote: u8) {
         let escapes = quote == b'"';
         if self.bytes[self.at..].starts_with(&[quote, quote]) {
             self.at += 2;
@@ -178,16 +178,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn brackets_keys_and_headers_all_count() {
+    fn brackets_dotted_keys_and_headers_all_add_nesting_depth() {
         let arrays = |n: usize| format!("a = {}{}", "[".repeat(n), "]".repeat(n));
-        assert_eq!(too_deep(&arrays(MAX_DEPTH)), None);
-        assert_eq!(too_deep(&arrays(MAX_DEPTH + 1)), Some(4 + MAX_DEPTH));
+        assert_eq!(first_too_deep_offset(&arrays(MAX_DEPTH)), None);
+        assert_eq!(first_too_deep_offset(&arrays(MAX_DEPTH + 1)), Some(4 + MAX_DEPTH));
         let keys = |n: usize| format!("{}a = 1", "a.".repeat(n));
-        assert_eq!(too_deep(&keys(MAX_DEPTH)), None);
-        assert_eq!(too_deep(&keys(MAX_DEPTH + 1)), Some(2 * MAX_DEPTH + 1));
+        assert_eq!(first_too_deep_offset(&keys(MAX_DEPTH)), None);
+        assert_eq!(first_too_deep_offset(&keys(MAX_DEPTH + 1)), Some(2 * MAX_DEPTH + 1));
         let header = |n: usize| format!("[{}a]\nb.c = {{ d.e = [[1]] }}", "a.".repeat(n));
-        assert_eq!(too_deep(&header(MAX_DEPTH - 6)), None);
-        assert!(too_deep(&header(MAX_DEPTH - 5)).is_some());
+        assert_eq!(first_too_deep_offset(&header(MAX_DEPTH - 6)), None);
+        assert!(first_too_deep_offset(&header(MAX_DEPTH - 5)).is_some());
     }
 
     #[test]
@@ -205,13 +205,13 @@ mod tests {
             "[a.b]\nc.d = 1.5\n".repeat(200),
             "a = { b.c = 1.5 }\n".repeat(200),
         ] {
-            assert_eq!(too_deep(&text), None, "{text}");
+            assert_eq!(first_too_deep_offset(&text), None, "{text}");
         }
     }
 
     #[test]
     fn the_open_bracket_is_found() {
         let text = "a = [1]\nb = [1, { c = [2] \nd = 3";
-        assert_eq!(open_before(text, [8, 16, text.len()]), [None, Some(12), Some(16)]);
+        assert_eq!(enclosing_brackets(text, [8, 16, text.len()]), [None, Some(12), Some(16)]);
     }
 }

@@ -2,9 +2,9 @@
 
 use super::diagnostic::{Diagnostics, Place, Problem, code};
 use super::nearest::nearest;
-use super::reader::listed;
-use super::source::{SourceId, Sources, boundary};
-use super::table::{parse_value, shifted};
+use super::reader::backticked_list;
+use super::source::{SourceId, Sources, floor_char_boundary};
+use super::table::{location_in_source, parse_value};
 use super::value::{Key, Table, Value, ValueKind};
 use super::wildcard;
 
@@ -14,13 +14,13 @@ const MAX_SEGMENTS: usize = 32;
 /// A parsed `--set` override: a key path and the value to assign to it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Override {
-    path: Vec<Segment>,
+    path: Vec<PathSegment>,
     value: Value,
 }
 
 /// One segment of an override's key path.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Segment {
+pub(super) struct PathSegment {
     /// The key, or the `name` of an element of an array of tables. May contain wildcards.
     pub(super) key: Key,
     /// Whether the segment is an array index, such as `[0]`.
@@ -39,9 +39,9 @@ impl Override {
     pub fn parse(argument: &str, name: &str, sources: &mut Sources, problems: &Diagnostics) -> Option<Override> {
         let id = sources.add(name, argument);
         let text = sources.text(id);
-        match path_of(text, id) {
+        match parse_path(text, id) {
             Ok((path, value_at)) => {
-                let value = match word_at(sources, id, value_at) {
+                let value = match bare_word_at(sources, id, value_at) {
                     Some(word) => word,
                     None => parse_value(sources, id, value_at, problems)?,
                 };
@@ -55,8 +55,8 @@ impl Override {
     }
 
     /// An override of the value at these keys.
-    pub(crate) fn at(keys: &[&Key], value: Value) -> Override {
-        let path = keys.iter().map(|&key| Segment { key: key.clone(), is_index: false }).collect();
+    pub(crate) fn from_keys(keys: &[&Key], value: Value) -> Override {
+        let path = keys.iter().map(|&key| PathSegment { key: key.clone(), is_index: false }).collect();
         Override { path, value }
     }
 
@@ -67,7 +67,7 @@ impl Override {
     /// rest of its group from the same table. A key may be qualified with its parents, as in `pdb.min_available`.
     pub fn apply(&self, root: &mut Table, exclusive: &[&[&str]], problems: &Diagnostics) -> bool {
         let paths = wildcard::expand(&self.path, root);
-        match paths.and_then(|paths| paths.iter().try_for_each(|path| self.place_into(path, root, exclusive))) {
+        match paths.and_then(|paths| paths.iter().try_for_each(|path| self.insert_at_path(path, root, exclusive))) {
             Ok(()) => true,
             Err(problem) => {
                 problems.report(problem);
@@ -76,7 +76,7 @@ impl Override {
         }
     }
 
-    fn place_into(&self, path: &[Segment], root: &mut Table, exclusive: &[&[&str]]) -> Result<(), Problem> {
+    fn insert_at_path(&self, path: &[PathSegment], root: &mut Table, exclusive: &[&[&str]]) -> Result<(), Problem> {
         let mut table = root;
         let mut names: Vec<&str> = Vec::new();
         let mut rest = path;
@@ -84,7 +84,7 @@ impl Override {
             let Some((segment, further)) = rest.split_first() else { return Ok(()) };
             names.push(&segment.key.name);
             remove_excluded(table, &names, exclusive);
-            let at = index_of(table, &segment.key);
+            let at = index_or_insert(table, &segment.key);
             let slot = &mut table.entries[at].1;
             rest = further;
             if rest.is_empty() {
@@ -106,7 +106,7 @@ impl Override {
     }
 
     /// Consumes the leading segments of `rest` that select array elements, and returns the selected value.
-    fn descend_arrays<'t>(&self, mut slot: &'t mut Value, rest: &mut &[Segment]) -> Result<&'t mut Value, Problem> {
+    fn descend_arrays<'t>(&self, mut slot: &'t mut Value, rest: &mut &[PathSegment]) -> Result<&'t mut Value, Problem> {
         while let Some((segment, further)) = rest.split_first() {
             let wrong = |message: String| Problem::error(code::OVERRIDE, message, segment.key.place);
             let Value { kind: ValueKind::Array(items), .. } = slot else {
@@ -135,7 +135,7 @@ impl Override {
                 let help = match nearest(key, names.iter().copied()) {
                     Some(meant) => format!("did you mean `{meant}`?"),
                     None if names.is_empty() => "select an array element by its index, as in `[0]`".to_owned(),
-                    None => format!("available names: {}", listed(&names)),
+                    None => format!("available names: {}", backticked_list(&names)),
                 };
                 return Err(wrong(message).help(help));
             };
@@ -154,7 +154,7 @@ pub(super) fn name_of(item: &Value) -> Option<&str> {
 }
 
 /// Returns the index of the key's entry, inserting an empty table if the key is absent.
-fn index_of(table: &mut Table, key: &Key) -> usize {
+fn index_or_insert(table: &mut Table, key: &Key) -> usize {
     if let Some(at) = table.entries.iter().position(|(known, _)| known.name == key.name) {
         return at;
     }
@@ -182,28 +182,29 @@ fn remove_excluded(table: &mut Table, path: &[&str], exclusive: &[&[&str]]) {
 }
 
 /// Parses the path of a `path=value` argument. Also returns the byte offset at which the value starts.
-fn path_of(text: &str, id: SourceId) -> Result<(Vec<Segment>, usize), Problem> {
+fn parse_path(text: &str, id: SourceId) -> Result<(Vec<PathSegment>, usize), Problem> {
     let wrong = |at: usize, message: &str| {
-        let at = boundary(text, at);
+        let at = floor_char_boundary(text, at);
         let width = text[at..].chars().next().map_or(0, char::len_utf8);
-        Problem::error(code::OVERRIDE, message, shifted(id, 0, at..at + width))
+        Problem::error(code::OVERRIDE, message, location_in_source(id, 0, at..at + width))
     };
-    let mut path: Vec<Segment> = Vec::new();
+    let mut path: Vec<PathSegment> = Vec::new();
     let mut at = 0;
     loop {
-        at += blanks(&text[at..]);
-        let (name, end) = key_at(text, at).ok_or_else(|| wrong(at, "expected a key name in the setting's path"))?;
-        path.push(Segment { key: Key { name, place: shifted(id, 0, at..end) }, is_index: false });
-        at = end + blanks(&text[end..]);
+        at += leading_whitespace_len(&text[at..]);
+        let (name, end) =
+            parse_key_at(text, at).ok_or_else(|| wrong(at, "expected a key name in the setting's path"))?;
+        path.push(PathSegment { key: Key { name, place: location_in_source(id, 0, at..end) }, is_index: false });
+        at = end + leading_whitespace_len(&text[end..]);
         while text[at..].starts_with('[') {
             let digits = text[at + 1..].bytes().take_while(u8::is_ascii_digit).count();
             let close = at + 1 + digits;
             if digits == 0 || !text[close..].starts_with(']') {
                 return Err(wrong(at, "expected a numeric array index, as in `[0]`"));
             }
-            let key = Key { name: text[at + 1..close].to_owned(), place: shifted(id, 0, at..close + 1) };
-            path.push(Segment { key, is_index: true });
-            at = close + 1 + blanks(&text[close + 1..]);
+            let key = Key { name: text[at + 1..close].to_owned(), place: location_in_source(id, 0, at..close + 1) };
+            path.push(PathSegment { key, is_index: true });
+            at = close + 1 + leading_whitespace_len(&text[close + 1..]);
         }
         if path.len() > MAX_SEGMENTS {
             return Err(wrong(at, "the setting's path has more than 32 segments"));
@@ -219,7 +220,7 @@ fn path_of(text: &str, id: SourceId) -> Result<(Vec<Segment>, usize), Problem> {
 
 /// Returns the value at byte `start` as a string if it is a bare word that is not valid TOML, such as `10s`, `kops` or
 /// `25%`.
-fn word_at(sources: &Sources, id: SourceId, start: usize) -> Option<Value> {
+fn bare_word_at(sources: &Sources, id: SourceId, start: usize) -> Option<Value> {
     let rest = sources.text(id).get(start..)?;
     let word = rest.trim();
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.:/%+".contains(c);
@@ -233,15 +234,15 @@ fn word_at(sources: &Sources, id: SourceId, start: usize) -> Option<Value> {
         return None;
     }
     let at = start + rest.len() - rest.trim_start().len();
-    Some(Value { kind: ValueKind::String(word.to_owned()), place: shifted(id, 0, at..at + word.len()) })
+    Some(Value { kind: ValueKind::String(word.to_owned()), place: location_in_source(id, 0, at..at + word.len()) })
 }
 
-fn blanks(text: &str) -> usize {
+fn leading_whitespace_len(text: &str) -> usize {
     text.len() - text.trim_start_matches([' ', '\t']).len()
 }
 
 /// Parses the bare or quoted key at byte `start`. Returns its name and end offset.
-fn key_at(text: &str, start: usize) -> Option<(String, usize)> {
+fn parse_key_at(text: &str, start: usize) -> Option<(String, usize)> {
     let rest = &text[start..];
     let quote = rest.bytes().next().filter(|byte| matches!(byte, b'"' | b'\''));
     let Some(quote) = quote else {
@@ -256,7 +257,7 @@ fn key_at(text: &str, start: usize) -> Option<(String, usize)> {
         closes
     })?;
     let end = start + close + 2;
-    let name = super::syntax::key_name(&text[start..end])?;
+    let name = super::syntax::decode_key(&text[start..end])?;
     Some((name, end))
 }
 
@@ -273,92 +274,95 @@ mod tests {
 
     const FILE: &str = "[cluster]\nversion = \"1.14.10\"\n[[node_pool]]\nname = \"masters\"\ncount = 3\n[[node_pool]]\nname = \
                         \"workers\"\ncount = 6\n[app.web]\nreplicas = 3\npdb = { max_unavailable = 1 }\n";
-    const EXCLUSIVE: &[&[&str]] = &[&["pdb.min_available", "pdb.max_unavailable"], &["fixed", "lognormal"]];
+    const EXCLUSIVE_KEYS: &[&[&str]] = &[&["pdb.min_available", "pdb.max_unavailable"], &["fixed", "lognormal"]];
 
     /// Applies the overrides to `FILE` and returns the printed result, or the rendered errors.
-    fn set(arguments: &[&str]) -> Result<String, String> {
+    fn apply_overrides(arguments: &[&str]) -> Result<String, String> {
         let (mut sources, problems) = (Sources::new(), Diagnostics::new());
         let id = sources.add("plan.toml", FILE);
         let mut root = parse(&sources, id, &problems);
         for (index, argument) in arguments.iter().enumerate() {
             let name = format!("--set #{}", index + 1);
             if let Some(change) = Override::parse(argument, &name, &mut sources, &problems) {
-                change.apply(&mut root, EXCLUSIVE, &problems);
+                change.apply(&mut root, EXCLUSIVE_KEYS, &problems);
             }
         }
         if problems.has_errors() { Err(render(&sources, &problems)) } else { Ok(printed(&root)) }
     }
 
-    fn web(arguments: &[&str]) -> String {
-        let text = set(arguments).expect("sound overrides");
+    fn app_line_after(arguments: &[&str]) -> String {
+        let text = apply_overrides(arguments).expect("sound overrides");
         text.lines().find(|line| line.starts_with("app")).expect("the app is there").to_owned()
     }
 
     #[test]
     fn the_last_of_several_overrides_wins() {
         let wanted = "app = { web = { replicas = 5, pdb = { max_unavailable = 1 } } }";
-        assert_eq!(web(&["app.web.replicas=4", "app.web.replicas = 5"]), wanted);
+        assert_eq!(app_line_after(&["app.web.replicas=4", "app.web.replicas = 5"]), wanted);
     }
 
     #[test]
-    fn elements_are_chosen_by_number_or_by_name() {
-        let text = set(&["node_pool[0].count=5", "node_pool.workers.count=9"]).expect("sound overrides");
+    fn array_elements_are_selected_by_index_or_by_name() {
+        let text = apply_overrides(&["node_pool[0].count=5", "node_pool.workers.count=9"]).expect("sound overrides");
         assert!(text.contains("{ name = \"masters\", count = 5 }, { name = \"workers\", count = 9 }"), "{text}");
-        let replaced = set(&["node_pool[1]={ name = \"x\" }"]).expect("sound overrides");
+        let replaced = apply_overrides(&["node_pool[1]={ name = \"x\" }"]).expect("sound overrides");
         assert!(replaced.contains("count = 3 }, { name = \"x\" }]"), "{replaced}");
     }
 
     #[test]
     fn a_wildcard_sets_every_existing_match_and_creates_none() {
         let apps = ["app.api.traffic.users.rps=1", "app.worker.replicas=1"];
-        let after = |argument: &str| web(&[apps[0], apps[1], argument]);
+        let after = |argument: &str| app_line_after(&[apps[0], apps[1], argument]);
         assert_eq!(after("app.*.pre_stop=5s").matches("pre_stop = \"5s\"").count(), 3);
         assert_eq!(after("app.w*.replicas=9").matches("replicas = 9").count(), 2);
         assert_eq!(after("app.\"*\".replicas=9"), after("app.*.replicas=9"));
         assert_eq!(after("app.*.traffic.*.rps=7"), after("app.api.traffic.users.rps=7"));
-        assert_eq!(set(&["node_pool.*.count=2"]), set(&["node_pool[0].count=2", "node_pool[1].count=2"]));
-        assert_eq!(set(&["node_pool.*k*s.count=2"]), set(&["node_pool.workers.count=2"]));
-        let refused = set(&["app.db*.replicas=1"]).expect_err("no workload matches");
+        assert_eq!(
+            apply_overrides(&["node_pool.*.count=2"]),
+            apply_overrides(&["node_pool[0].count=2", "node_pool[1].count=2"])
+        );
+        assert_eq!(apply_overrides(&["node_pool.*k*s.count=2"]), apply_overrides(&["node_pool.workers.count=2"]));
+        let refused = apply_overrides(&["app.db*.replicas=1"]).expect_err("no workload matches");
         assert!(refused.contains("--set #1:1:5: error[E0107]: `app.db*` matches nothing"), "{refused}");
     }
 
     #[test]
-    fn a_word_whose_quotes_the_shell_has_taken_is_text() {
+    fn an_unquoted_word_is_parsed_as_a_string() {
         for (word, text) in [("10s", "\"10s\""), (" drain", "\"drain\""), ("25%", "\"25%\""), ("1.33.4", "\"1.33.4\"")]
         {
             assert_eq!(
-                web(&["app.web={}", &format!("app.web.x={word}")]),
+                app_line_after(&["app.web={}", &format!("app.web.x={word}")]),
                 format!("app = {{ web = {{ x = {text} }} }}")
             );
         }
-        assert_eq!(web(&["app.web={}", "app.web.x=true"]), "app = { web = { x = true } }");
-        assert_eq!(web(&["app.web={}", "app.web.x=7"]), "app = { web = { x = 7 } }");
+        assert_eq!(app_line_after(&["app.web={}", "app.web.x=true"]), "app = { web = { x = true } }");
+        assert_eq!(app_line_after(&["app.web={}", "app.web.x=7"]), "app = { web = { x = 7 } }");
     }
 
     #[test]
-    fn missing_tables_are_made_and_quoted_keys_are_one_step() {
-        let text = set(&["app.\"my app\".traffic.rps=100", "app.'a.b'.x=true"]).expect("sound overrides");
+    fn missing_tables_are_created_and_a_quoted_key_is_one_segment() {
+        let text = apply_overrides(&["app.\"my app\".traffic.rps=100", "app.'a.b'.x=true"]).expect("sound overrides");
         assert!(text.contains("\"my app\" = { traffic = { rps = 100 } }, \"a.b\" = { x = true }"), "{text}");
     }
 
     #[test]
-    fn setting_one_form_of_a_choice_replaces_the_other() {
+    fn setting_a_key_removes_its_mutually_exclusive_keys() {
         let min = "app = { web = { replicas = 3, pdb = { min_available = 1 } } }";
-        assert_eq!(web(&["app.web.pdb.min_available=1"]), min);
-        assert_eq!(web(&["app.web.pdb=\"none\""]), "app = { web = { replicas = 3, pdb = \"none\" } }");
-        assert_eq!(web(&["app.web.pdb='none'", "app.web.pdb.min_available=1"]), min);
+        assert_eq!(app_line_after(&["app.web.pdb.min_available=1"]), min);
+        assert_eq!(app_line_after(&["app.web.pdb=\"none\""]), "app = { web = { replicas = 3, pdb = \"none\" } }");
+        assert_eq!(app_line_after(&["app.web.pdb='none'", "app.web.pdb.min_available=1"]), min);
         // The exclusive group is qualified with `pdb`, so both keys may coexist in other tables.
         assert!(
-            web(&["app.web.x.max_unavailable=1", "app.web.x.min_available=1"])
+            app_line_after(&["app.web.x.max_unavailable=1", "app.web.x.min_available=1"])
                 .contains("x = { max_unavailable = 1, min_")
         );
         // Setting a key nested in an exclusive key counts as setting that key.
-        let boot = web(&["app.web.boot.fixed='1s'", "app.web.boot.lognormal.median='1s'"]);
+        let boot = app_line_after(&["app.web.boot.fixed='1s'", "app.web.boot.lognormal.median='1s'"]);
         assert!(boot.contains("boot = { lognormal = { median = \"1s\" } }"), "{boot}");
     }
 
     #[test]
-    fn what_is_wrong_is_shown_within_the_argument() {
+    fn errors_are_shown_within_the_override_argument() {
         for (argument, said) in [
             ("app.web.mode=drain it", "--set #1:1:14: error[E0103]: `drain it` is not a valid TOML value"),
             ("app.web.mode=drain it", "help: put strings in quotes: \"drain it\""),
@@ -378,15 +382,15 @@ mod tests {
             ("a=nan", "--set #1:1:3: error[E0105]: `nan` is not accepted"),
             ("a=1\nb=2", "--set #1:2:3: error[E0107]: the argument sets more than one value"),
         ] {
-            let rendered = set(&[argument]).expect_err(argument);
+            let rendered = apply_overrides(&[argument]).expect_err(argument);
             assert!(rendered.contains(said), "{argument}: {rendered}");
         }
         let long = format!("{}a=1", "a.".repeat(100));
-        assert!(set(&[&long]).expect_err("too long").contains("more than 32 segments"));
+        assert!(apply_overrides(&[&long]).expect_err("too long").contains("more than 32 segments"));
     }
 
     #[test]
-    fn places_of_the_value_point_into_the_argument() {
+    fn value_locations_point_into_the_override_argument() {
         let (mut sources, problems) = (Sources::new(), Diagnostics::new());
         let file = sources.add("plan.toml", FILE);
         let mut root = parse(&sources, file, &problems);

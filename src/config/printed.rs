@@ -27,13 +27,14 @@ pub fn document(table: &Table) -> String {
 }
 
 /// Maximum number of entries in a table that is printed inline. Tables in the top two levels always get a header.
-const INLINE: usize = 4;
+const MAX_INLINE_ENTRIES: usize = 4;
 
 /// Returns whether a value in a table at `depth` is printed under its own section header instead of inline.
 fn has_header(value: &Value, depth: usize) -> bool {
     match &value.kind {
         ValueKind::Table(table) => {
-            let small = table.entries.len() <= INLINE && !table.entries.iter().any(|(_, inner)| is_table(inner));
+            let small =
+                table.entries.len() <= MAX_INLINE_ENTRIES && !table.entries.iter().any(|(_, inner)| is_table(inner));
             depth < 2 || !small
         }
         ValueKind::Array(items) => depth == 0 && !items.is_empty() && items.iter().all(is_table),

@@ -3,10 +3,10 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::base::cases;
+use crate::base::proptest_cases;
 use crate::config::printed::printed;
 
-fn tree() -> impl Strategy<Value = ValueKind> {
+fn any_value_tree() -> impl Strategy<Value = ValueKind> {
     let leaf = prop_oneof![
         any::<String>().prop_map(ValueKind::String),
         any::<i64>().prop_map(ValueKind::Integer),
@@ -35,12 +35,12 @@ fn table_of(entries: std::collections::BTreeMap<String, ValueKind>) -> ValueKind
 }
 
 /// Returns a copy of the value with all source locations removed.
-fn unplaced(value: &Value) -> Value {
+fn without_locations(value: &Value) -> Value {
     let kind = match &value.kind {
-        ValueKind::Array(items) => ValueKind::Array(items.iter().map(unplaced).collect()),
-        ValueKind::Table(table) => {
-            table_of(table.entries.iter().map(|(key, value)| (key.name.clone(), unplaced(value).kind)).collect())
-        }
+        ValueKind::Array(items) => ValueKind::Array(items.iter().map(without_locations).collect()),
+        ValueKind::Table(table) => table_of(
+            table.entries.iter().map(|(key, value)| (key.name.clone(), without_locations(value).kind)).collect(),
+        ),
         kind @ (ValueKind::String(_)
         | ValueKind::Integer(_)
         | ValueKind::Float(_)
@@ -52,7 +52,7 @@ fn unplaced(value: &Value) -> Value {
 }
 
 /// Parses the bytes as a file and checks that every diagnostic has a valid location and renders safely.
-fn check(bytes: &[u8]) -> Result<(), TestCaseError> {
+fn check_diagnostics(bytes: &[u8]) -> Result<(), TestCaseError> {
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let read = sources.add_bytes("soup".to_owned(), bytes, &problems);
     let table = read.map(|id| parse(&sources, id, &problems));
@@ -82,32 +82,40 @@ fn has_no_invalid(table: &Table) -> bool {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: cases(1500), failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: proptest_cases(1500), failure_persistence: None, ..ProptestConfig::default()
+    })]
 
     #[test]
-    fn a_printed_tree_parses_back_equal(entries in prop::collection::btree_map(any::<String>(), tree(), 0..6)) {
+    fn a_printed_tree_parses_back_equal(
+        entries in prop::collection::btree_map(any::<String>(), any_value_tree(), 0..6)
+    ) {
         let ValueKind::Table(table) = table_of(entries) else { unreachable!("a table was made") };
         let (mut sources, problems) = (Sources::new(), Diagnostics::new());
         let id = sources.add("x", &printed(&table));
         let again = parse(&sources, id, &problems);
         prop_assert!(problems.is_empty(), "{}", render(&sources, &problems));
         let root = Value { kind: ValueKind::Table(again.clone()), place: Place::Nowhere };
-        prop_assert_eq!(unplaced(&root).kind, ValueKind::Table(table.clone()));
+        prop_assert_eq!(without_locations(&root).kind, ValueKind::Table(table.clone()));
         prop_assert_eq!(again.fingerprint(), table.fingerprint());
     }
 
     #[test]
-    fn any_bytes_are_read_or_refused_with_a_place(bytes in prop::collection::vec(any::<u8>(), 0..120)) {
-        check(&bytes)?;
+    fn arbitrary_bytes_parse_or_fail_with_a_location(bytes in prop::collection::vec(any::<u8>(), 0..120)) {
+        check_diagnostics(&bytes)?;
     }
 
     #[test]
-    fn any_soup_of_tokens_is_read_or_refused_with_a_place(tokens in prop::collection::vec(prop::sample::select(TOKENS), 0..60)) {
-        check(tokens.concat().as_bytes())?;
+    fn arbitrary_token_sequences_parse_or_fail_with_a_location(
+        tokens in prop::collection::vec(prop::sample::select(TOKENS), 0..60)
+    ) {
+        check_diagnostics(tokens.concat().as_bytes())?;
     }
 
     #[test]
-    fn any_override_is_applied_or_refused_with_a_place(tokens in prop::collection::vec(prop::sample::select(TOKENS), 0..14)) {
+    fn any_override_applies_or_fails_with_a_location(
+        tokens in prop::collection::vec(prop::sample::select(TOKENS), 0..14)
+    ) {
         let (mut sources, problems) = (Sources::new(), Diagnostics::new());
         let id = sources.add("file", "a = 1\nb.c = 2\n[[c]]\nname = \"a\"\n");
         let mut root = parse(&sources, id, &problems);

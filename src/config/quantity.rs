@@ -14,7 +14,7 @@ pub const HIGHEST_RATE: Rate = Rate::per_sec(1_000_000_000);
 /// # Errors
 /// Returns a message that explains the problem and the correct form.
 pub fn span(text: &str) -> Result<Span, String> {
-    let shown = super::value::shortened(text);
+    let shown = super::value::truncated(text);
     let trimmed = text.trim();
     if trimmed == "0" {
         return Ok(Span::ZERO);
@@ -25,11 +25,11 @@ pub fn span(text: &str) -> Result<Span, String> {
     if !trimmed.is_empty() && trimmed.bytes().all(|b| b.is_ascii_digit() || b == b'.') {
         return Err(format!("`{shown}` has no unit; write \"{shown}s\" for seconds"));
     }
-    if parted_digits(trimmed) {
+    if has_space_in_number(trimmed) {
         return Err(format!("`{shown}` has a space inside a number"));
     }
-    let parsed = humantime::parse_duration(trimmed).map_err(|error| reworded(&shown, &error))?;
-    if calendar_unit(trimmed) {
+    let parsed = humantime::parse_duration(trimmed).map_err(|error| duration_error_message(&shown, &error))?;
+    if has_calendar_unit(trimmed) {
         return Err(format!(
             "`{shown}`: months and years are not supported; use days, as in \"30d\", or `m` for minutes"
         ));
@@ -41,7 +41,7 @@ pub fn span(text: &str) -> Result<Span, String> {
 }
 
 /// Detects a space inside a number, because `1 0s` would otherwise parse as `10s`.
-fn parted_digits(text: &str) -> bool {
+fn has_space_in_number(text: &str) -> bool {
     let mut words = text.split_whitespace().peekable();
     while let Some(word) = words.next() {
         let digit = |c: char| c.is_ascii_digit() || c == '.';
@@ -53,11 +53,11 @@ fn parted_digits(text: &str) -> bool {
 }
 
 /// Returns whether the text uses a unit of variable length: `M`, `month`, `y` or `year`.
-fn calendar_unit(text: &str) -> bool {
+fn has_calendar_unit(text: &str) -> bool {
     text.split(|c: char| !c.is_alphabetic()).any(|unit| unit == "M" || unit.starts_with("mon") || unit.starts_with('y'))
 }
 
-fn reworded(shown: &str, error: &humantime::DurationError) -> String {
+fn duration_error_message(shown: &str, error: &humantime::DurationError) -> String {
     match error {
         humantime::DurationError::UnknownUnit { unit, value, .. } if unit.is_empty() => {
             format!("`{shown}` has no unit after {value}; write \"{value}s\" for seconds")
@@ -81,7 +81,7 @@ fn reworded(shown: &str, error: &humantime::DurationError) -> String {
 /// # Errors
 /// Returns a message that explains the problem and the correct form.
 pub fn percentage(text: &str) -> Result<Ratio, String> {
-    let shown = super::value::shortened(text);
+    let shown = super::value::truncated(text);
     let wrong =
         || format!("`{shown}` is not a percentage; write one such as \"25%\", or an unquoted number from 0 to 1");
     let number = text.trim().strip_suffix('%').ok_or_else(wrong)?;
@@ -119,7 +119,7 @@ pub fn fraction(number: f64) -> Result<Ratio, String> {
 /// # Errors
 /// Returns a message that explains the problem and the correct form.
 pub fn whole_percentage(text: &str) -> Result<IntOrPercent, String> {
-    let shown = super::value::shortened(text);
+    let shown = super::value::truncated(text);
     let wrong = || format!("`{shown}` is neither a count nor a whole percentage such as \"25%\"");
     let number = text.strip_suffix('%').ok_or_else(wrong)?;
     if number.is_empty() || !number.bytes().all(|b| b.is_ascii_digit()) {
@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_duration_is_refused_with_the_reason() {
+    fn invalid_durations_are_rejected_with_a_reason() {
         for (text, reason) in [
             ("10", "write \"10s\""),
             ("1.5", "write \"1.5s\""),
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn every_printed_span_reads_back() {
+    fn every_printed_duration_parses_back() {
         for nanos in [0, 1, 999, 1_001, 61_000_000_001, 3_600_000_000_000, LONGEST.as_nanos()] {
             let printed = Span::nanos(nanos).to_string();
             assert_eq!(span(&printed), Ok(Span::nanos(nanos)), "{printed}");
@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn shares_are_exact_to_the_millionth() {
+    fn ratios_are_exact_to_one_millionth() {
         assert_eq!(percentage("25%"), Ok(Ratio::from_ppm(250_000)));
         assert_eq!(percentage("0.0001%"), Ok(Ratio::from_ppm(1)));
         assert_eq!(percentage("100.0%"), Ok(Ratio::ONE));
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn any_name_of_a_file_gives_a_label_or_none() {
+    fn any_file_name_gives_a_valid_dns_label_or_none() {
         for (text, label) in [
             ("my_plan", Some("my-plan")),
             ("Upgrade_1.31", Some("upgrade-1-31")),

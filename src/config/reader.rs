@@ -7,7 +7,7 @@ use super::printed::printed_key;
 use super::value::{Key, Table};
 
 /// Maximum number of unknown keys per table that get a suggestion.
-const SUGGESTED: usize = 50;
+const MAX_SUGGESTIONS: usize = 50;
 
 /// Reads one table. Request every key that it may have, then call [`Reader::finish`] to report the remaining keys as
 /// unknown.
@@ -56,10 +56,10 @@ pub struct Reader<'a> {
 impl<'a> Reader<'a> {
     /// Creates a reader for the root table.
     pub const fn new(root: &'a Table, problems: &'a Diagnostics) -> Reader<'a> {
-        Reader::within(root, String::new(), problems)
+        Reader::for_table(root, String::new(), problems)
     }
 
-    pub(super) const fn within(table: &'a Table, path: String, problems: &'a Diagnostics) -> Reader<'a> {
+    pub(super) const fn for_table(table: &'a Table, path: String, problems: &'a Diagnostics) -> Reader<'a> {
         Reader { table, path, known: Vec::new(), missing: Vec::new(), problems, finished: false }
     }
 
@@ -98,10 +98,11 @@ impl<'a> Reader<'a> {
             }
             [_] => given.pop(),
             [(first, item), (second, other), ..] => {
-                let message = format!("`{first}` and `{second}` are mutually exclusive in {}", self.described());
+                let message =
+                    format!("`{first}` and `{second}` are mutually exclusive in {}", self.table_description());
                 let problem = Problem::error(code::VALUE, message, other.place());
-                let help = format!("keep only one of {}", listed(keys));
-                self.problems.misread(problem.label(item.place(), "conflicts with this value").help(help));
+                let help = format!("keep only one of {}", backticked_list(keys));
+                self.problems.report_malformed(problem.label(item.place(), "conflicts with this value").help(help));
                 given.truncate(1);
                 given.pop()
             }
@@ -151,7 +152,7 @@ impl<'a> Reader<'a> {
         let mut misspelt: Vec<&str> = Vec::new();
         let mut suggested = 0;
         for (key, _) in &self.table.entries {
-            if self.known.contains(&key.name.as_str()) || self.problems.is_after_damage(key.place) {
+            if self.known.contains(&key.name.as_str()) || self.problems.follows_broken_syntax(key.place) {
                 continue;
             }
             let message = match self.path.is_empty() {
@@ -160,7 +161,7 @@ impl<'a> Reader<'a> {
             };
             let mut problem = Problem::error(code::UNKNOWN_KEY, message, key.place);
             suggested += 1;
-            if suggested <= SUGGESTED {
+            if suggested <= MAX_SUGGESTIONS {
                 let meant = nearest(&key.name, self.known.iter().copied());
                 misspelt.extend(meant);
                 problem = problem.help(self.suggestion(meant));
@@ -179,13 +180,13 @@ impl<'a> Reader<'a> {
 
     fn report_missing(&self, misspelt: &[&str]) {
         // Broken syntax may have hidden keys, so do not report any as missing.
-        if self.problems.is_damaged() {
+        if self.problems.has_broken_syntax() {
             return;
         }
         for group in self.missing.iter().filter(|group| !group.iter().any(|key| misspelt.contains(key))) {
             let message = match group.as_slice() {
                 [key] => format!("`{}` is missing", self.path_of(key)),
-                _ => format!("{} needs one of {}", self.described(), listed(group)),
+                _ => format!("{} needs one of {}", self.table_description(), backticked_list(group)),
             };
             self.problems.report(Problem::error(code::MISSING, message, self.table.place));
         }
@@ -199,7 +200,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn described(&self) -> String {
+    fn table_description(&self) -> String {
         if self.path.is_empty() { "the file".to_owned() } else { format!("`{}`", self.path) }
     }
 
@@ -221,6 +222,6 @@ impl Drop for Reader<'_> {
 }
 
 /// Formats the names in backticks, separated by commas.
-pub(super) fn listed(names: &[&str]) -> String {
+pub(super) fn backticked_list(names: &[&str]) -> String {
     names.iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ")
 }

@@ -2,10 +2,10 @@
 
 use std::fmt::Write;
 
-use super::alike::{Alike, alike};
 use super::diagnostic::{Diagnostics, Place, Problem, Severity};
 use super::escape::{escaped, push_escaped};
-use super::source::{Source, Sources, TextSpan, boundary};
+use super::grouping::{ProblemGroup, group_problems};
+use super::source::{Source, Sources, TextSpan, floor_char_boundary};
 
 /// Maximum number of diagnostics shown. The rest are only counted.
 pub const SHOWN: usize = 50;
@@ -15,7 +15,7 @@ const WIDTH: usize = 80;
 
 /// Bytes of a line considered on each side of a location. Enough to fill the terminal's width even with multi-byte
 /// characters.
-const NEAR: usize = 6 * WIDTH;
+const CONTEXT_BYTES: usize = 6 * WIDTH;
 
 /// Renders up to [`SHOWN`] diagnostics in source order:
 ///
@@ -29,28 +29,28 @@ const NEAR: usize = 6 * WIDTH;
 /// Text from the input is escaped, so the only control characters in the output are newlines. Each message stays on one
 /// line, for editors and other programs.
 pub fn render(sources: &Sources, problems: &Diagnostics) -> String {
-    let each = problems.sorted().into_iter().map(|problem| Alike { problem, also: Vec::new() });
-    rendered(sources, problems, &each.collect::<Vec<_>>(), usize::MAX)
+    let each = problems.sorted().into_iter().map(|problem| ProblemGroup { problem, also: Vec::new() });
+    render_groups(sources, problems, &each.collect::<Vec<_>>(), usize::MAX)
 }
 
 /// Like [`render`], but for an 80-column terminal: wraps long messages and shows a repeated mistake only once.
 pub fn render_wrapped(sources: &Sources, problems: &Diagnostics) -> String {
-    rendered(sources, problems, &alike(problems.sorted()), WIDTH - 4)
+    render_groups(sources, problems, &group_problems(problems.sorted()), WIDTH - 4)
 }
 
 /// Returns the number of distinct mistakes, after grouping repeated ones as [`render_wrapped`] does.
 pub fn mistakes(problems: &Diagnostics) -> usize {
-    alike(problems.sorted()).len()
+    group_problems(problems.sorted()).len()
 }
 
-fn rendered(sources: &Sources, problems: &Diagnostics, all: &[Alike], width: usize) -> String {
+fn render_groups(sources: &Sources, problems: &Diagnostics, all: &[ProblemGroup], width: usize) -> String {
     let mut text = String::new();
     for (index, mistake) in all.iter().take(SHOWN).enumerate() {
         if index > 0 {
             text.push('\n');
         }
         push_problem(&mut text, sources, &mistake.problem, width);
-        push_others(&mut text, sources, &mistake.also);
+        push_other_locations(&mut text, sources, &mistake.also);
     }
     let more = all.len().saturating_sub(SHOWN) + problems.left_out();
     if more > 0 {
@@ -83,13 +83,13 @@ fn push_problem(text: &mut String, sources: &Sources, problem: &Problem, width: 
 }
 
 /// Appends the other line numbers that have the same mistake.
-fn push_others(text: &mut String, sources: &Sources, also: &[Place]) {
-    const NAMED: usize = 8;
+fn push_other_locations(text: &mut String, sources: &Sources, also: &[Place]) {
+    const MAX_LISTED_LINES: usize = 8;
     let line = |place: &Place| match place {
         Place::At(id, span) => sources.get(*id).map(|source| source.line_column(span.start).0.to_string()),
         Place::Whole(_) | Place::Nowhere => None,
     };
-    let lines: Vec<String> = also.iter().filter_map(line).take(NAMED).collect();
+    let lines: Vec<String> = also.iter().filter_map(line).take(MAX_LISTED_LINES).collect();
     if also.is_empty() {
         return;
     }
@@ -152,12 +152,12 @@ struct Excerpt {
 
 impl Excerpt {
     fn of(source: &Source, span: TextSpan) -> Excerpt {
-        let start = boundary(&source.text, span.start);
+        let start = floor_char_boundary(&source.text, span.start);
         let line_start = source.text[..start].rfind('\n').map_or(0, |newline| newline + 1);
         let line_end = source.text[start..].find('\n').map_or(source.text.len(), |length| start + length);
         // Skip text far from the span, since it would be truncated anyway.
-        let line_start = line_start.max(boundary(&source.text, start.saturating_sub(NEAR)));
-        let line_end = line_end.min(boundary(&source.text, start + NEAR));
+        let line_start = line_start.max(floor_char_boundary(&source.text, start.saturating_sub(CONTEXT_BYTES)));
+        let line_end = line_end.min(floor_char_boundary(&source.text, start + CONTEXT_BYTES));
         let line = source.text[line_start..line_end].trim_end_matches('\r');
         let (from, to) = (start - line_start, span.end.saturating_sub(line_start));
         // Compute each character's printed form, to choose the visible range and position the underline.
@@ -173,16 +173,16 @@ impl Excerpt {
             }
             cells.push((at, cell));
         }
-        window(&cells, from, to)
+        truncate_around(&cells, from, to)
     }
 }
 
 /// Truncates a line to the terminal's width around the bytes `from..to`. Each cell is a character's byte offset and
 /// printed form.
-fn window(cells: &[(usize, String)], from: usize, to: usize) -> Excerpt {
-    const GUTTER: usize = 8;
-    const BEFORE: usize = 30;
-    let room = WIDTH - GUTTER - 2;
+fn truncate_around(cells: &[(usize, String)], from: usize, to: usize) -> Excerpt {
+    const GUTTER_WIDTH: usize = 8;
+    const COLUMNS_BEFORE_SPAN: usize = 30;
+    let room = WIDTH - GUTTER_WIDTH - 2;
     let width = |cell: &(usize, String)| cell.1.chars().count();
     let first_marked = cells.partition_point(|cell| cell.0 < from);
     let whole: usize = cells.iter().map(width).sum();
@@ -190,7 +190,7 @@ fn window(cells: &[(usize, String)], from: usize, to: usize) -> Excerpt {
     if whole > room {
         let mut before = 0;
         first = first_marked;
-        while first > 0 && before + width(&cells[first - 1]) <= BEFORE {
+        while first > 0 && before + width(&cells[first - 1]) <= COLUMNS_BEFORE_SPAN {
             first -= 1;
             before += width(&cells[first]);
         }
@@ -251,7 +251,7 @@ mod tests {
     use super::*;
     use crate::config::SourceId;
 
-    fn shown(text: &str, problem: impl Fn(SourceId) -> Problem) -> String {
+    fn render_one(text: &str, problem: impl Fn(SourceId) -> Problem) -> String {
         let (mut sources, problems) = (Sources::new(), Diagnostics::new());
         let id = sources.add("plan.toml", text);
         problems.report(problem(id));
@@ -260,7 +260,7 @@ mod tests {
 
     #[test]
     fn a_problem_shows_file_line_column_caret_label_and_help() {
-        let said = shown("[app]\nweb = 1\nweb = 2\n", |id| {
+        let said = render_one("[app]\nweb = 1\nweb = 2\n", |id| {
             Problem::error("E0104", "duplicate key `web`", Place::At(id, TextSpan::new(14, 17)))
                 .label(Place::At(id, TextSpan::new(6, 9)), "first defined here")
                 .help("drop one of them")
@@ -277,7 +277,7 @@ mod tests {
 
     #[test]
     fn nothing_from_the_file_reaches_the_terminal_raw() {
-        let said = shown("\ta\t= \"\u{1b}[31m\u{202e}\" # \u{9b}", |id| {
+        let said = render_one("\ta\t= \"\u{1b}[31m\u{202e}\" # \u{9b}", |id| {
             Problem::error("E1", "bad \u{1b}[0m", Place::At(id, TextSpan::new(1, 2))).help("\u{2066}x")
         });
         assert!(said.chars().all(|c| c == '\n' || escaped(&c.to_string()) == c.to_string()), "{said:?}");
@@ -285,10 +285,10 @@ mod tests {
     }
 
     #[test]
-    fn a_long_line_is_cut_around_the_place() {
+    fn a_long_line_is_truncated_around_the_error() {
         let text = format!("a = \"{}\"; b = 1 # {}", "x".repeat(500), "y".repeat(500));
         let at = text.find("b = 1").expect("it is there");
-        let said = shown(&text, |id| Problem::error("E1", "m", Place::At(id, TextSpan::new(at, at + 1))));
+        let said = render_one(&text, |id| Problem::error("E1", "m", Place::At(id, TextSpan::new(at, at + 1))));
         let lines: Vec<&str> = said.lines().collect();
         assert!(lines.iter().all(|line| line.chars().count() <= WIDTH), "{said}");
         let column = lines[2].chars().position(|c| c == '^').expect("a caret");

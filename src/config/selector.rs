@@ -4,26 +4,26 @@ use std::fmt;
 use std::str::FromStr;
 
 /// The label that holds a node's host name.
-pub(crate) const HOSTNAME: &str = "kubernetes.io/hostname";
+pub(crate) const HOSTNAME_LABEL: &str = "kubernetes.io/hostname";
 /// The label that holds a node's availability zone.
-pub(crate) const ZONE: &str = "topology.kubernetes.io/zone";
+pub(crate) const ZONE_LABEL: &str = "topology.kubernetes.io/zone";
 /// The field that holds a node's name. Selectors treat it as a label.
-pub(crate) const NODE_NAME: &str = "metadata.name";
+pub(crate) const NODE_NAME_FIELD: &str = "metadata.name";
 
 /// A label selector: a list of requirements that a set of labels must all meet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Selector {
-    pub(crate) rules: Vec<Rule>,
+    pub(crate) rules: Vec<Requirement>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Rule {
+pub(crate) struct Requirement {
     pub(crate) key: String,
-    pub(crate) test: Test,
+    pub(crate) test: Operator,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Test {
+pub(crate) enum Operator {
     In(Vec<String>),
     NotIn(Vec<String>),
     Exists,
@@ -34,7 +34,7 @@ pub(crate) enum Test {
 
 impl Selector {
     /// Removes the requirements on label keys for which `ignored` returns `true`.
-    pub(crate) fn without(mut self, ignored: impl Fn(&str) -> bool) -> Selector {
+    pub(crate) fn without_keys(mut self, ignored: impl Fn(&str) -> bool) -> Selector {
         self.rules.retain(|rule| !ignored(&rule.key));
         self
     }
@@ -53,7 +53,7 @@ impl Selector {
     pub(crate) fn values(&self) -> impl Iterator<Item = &str> {
         self.rules
             .iter()
-            .flat_map(|rule| if let Test::In(values) = &rule.test { values.as_slice() } else { &[] })
+            .flat_map(|rule| if let Operator::In(values) = &rule.test { values.as_slice() } else { &[] })
             .map(String::as_str)
     }
 
@@ -63,12 +63,12 @@ impl Selector {
             let value = labels.iter().find(|(key, _)| *key == rule.key).map(|(_, value)| *value);
             let number = || value.and_then(|value| value.parse::<i64>().ok());
             match &rule.test {
-                Test::In(values) => value.is_some_and(|value| values.iter().any(|wanted| wanted == value)),
-                Test::NotIn(values) => value.is_none_or(|value| values.iter().all(|other| other != value)),
-                Test::Exists => value.is_some(),
-                Test::Missing => value.is_none(),
-                Test::Above(bound) => number().is_some_and(|number| number > *bound),
-                Test::Below(bound) => number().is_some_and(|number| number < *bound),
+                Operator::In(values) => value.is_some_and(|value| values.iter().any(|wanted| wanted == value)),
+                Operator::NotIn(values) => value.is_none_or(|value| values.iter().all(|other| other != value)),
+                Operator::Exists => value.is_some(),
+                Operator::Missing => value.is_none(),
+                Operator::Above(bound) => number().is_some_and(|number| number > *bound),
+                Operator::Below(bound) => number().is_some_and(|number| number < *bound),
             }
         })
     }
@@ -84,7 +84,7 @@ impl FromStr for Selector {
         while !rest.is_empty() {
             let depth = |at: usize| rest[..at].matches('(').count() > rest[..at].matches(')').count();
             let end = rest.match_indices(',').map(|(at, _)| at).find(|at| !depth(*at)).unwrap_or(rest.len());
-            rules.push(rule(rest[..end].trim()).ok_or_else(|| {
+            rules.push(parse_requirement(rest[..end].trim()).ok_or_else(|| {
                 format!(
                     "`{}` is not a valid label selector; use `app=web`, `app!=web`, `app in (a,b)`, `app` or `!app`",
                     &rest[..end]
@@ -98,48 +98,48 @@ impl FromStr for Selector {
 
 impl fmt::Display for Selector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (index, Rule { key, test }) in self.rules.iter().enumerate() {
+        for (index, Requirement { key, test }) in self.rules.iter().enumerate() {
             f.write_str(if index == 0 { "" } else { "," })?;
             match test {
-                Test::In(values) if values.len() == 1 => write!(f, "{key}={}", values[0]),
-                Test::In(values) => write!(f, "{key} in ({})", values.join(",")),
-                Test::NotIn(values) => write!(f, "{key} notin ({})", values.join(",")),
-                Test::Exists => write!(f, "{key}"),
-                Test::Missing => write!(f, "!{key}"),
-                Test::Above(bound) => write!(f, "{key}>{bound}"),
-                Test::Below(bound) => write!(f, "{key}<{bound}"),
+                Operator::In(values) if values.len() == 1 => write!(f, "{key}={}", values[0]),
+                Operator::In(values) => write!(f, "{key} in ({})", values.join(",")),
+                Operator::NotIn(values) => write!(f, "{key} notin ({})", values.join(",")),
+                Operator::Exists => write!(f, "{key}"),
+                Operator::Missing => write!(f, "!{key}"),
+                Operator::Above(bound) => write!(f, "{key}>{bound}"),
+                Operator::Below(bound) => write!(f, "{key}<{bound}"),
             }?;
         }
         Ok(())
     }
 }
 
-fn rule(text: &str) -> Option<Rule> {
+fn parse_requirement(text: &str) -> Option<Requirement> {
     let list = |text: &str| {
         let inside = text.trim().strip_prefix('(')?.strip_suffix(')')?;
         Some(inside.split(',').map(|value| value.trim().to_owned()).collect::<Vec<_>>())
     };
     let one = |value: &str| vec![value.trim().to_owned()];
     let (key, test) = if let Some((key, values)) = text.split_once(" notin ") {
-        (key, Test::NotIn(list(values)?))
+        (key, Operator::NotIn(list(values)?))
     } else if let Some((key, values)) = text.split_once(" in ") {
-        (key, Test::In(list(values)?))
+        (key, Operator::In(list(values)?))
     } else if let Some((key, value)) = text.split_once("!=") {
-        (key, Test::NotIn(one(value)))
+        (key, Operator::NotIn(one(value)))
     } else if let Some((key, value)) = text.split_once("==").or_else(|| text.split_once('=')) {
-        (key, Test::In(one(value)))
+        (key, Operator::In(one(value)))
     } else if let Some((key, bound)) = text.split_once('>') {
-        (key, Test::Above(bound.trim().parse().ok()?))
+        (key, Operator::Above(bound.trim().parse().ok()?))
     } else if let Some((key, bound)) = text.split_once('<') {
-        (key, Test::Below(bound.trim().parse().ok()?))
+        (key, Operator::Below(bound.trim().parse().ok()?))
     } else if let Some(key) = text.strip_prefix('!') {
-        (key, Test::Missing)
+        (key, Operator::Missing)
     } else {
-        (text, Test::Exists)
+        (text, Operator::Exists)
     };
     let key = key.trim();
     let sound = !key.is_empty() && key.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_' | '/'));
-    sound.then(|| Rule { key: key.to_owned(), test })
+    sound.then(|| Requirement { key: key.to_owned(), test })
 }
 
 #[cfg(test)]
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn kubectls_words_select_as_they_do_there() {
+    fn selector_operators_match_as_in_kubectl() {
         let labels = [("app", "web"), ("env", "live")];
         for (text, fits) in [
             ("app=web", true),

@@ -92,7 +92,7 @@ pub enum Kind {
 
 /// The parsed value of a setting.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Read {
+enum ParsedValue {
     Duration(Span),
     Count(u64),
     IntOrPercent(IntOrPercent),
@@ -106,43 +106,43 @@ enum Read {
 }
 
 impl Kind {
-    fn read(self, item: &Item<'_>) -> Option<Read> {
+    fn read(self, item: &Item<'_>) -> Option<ParsedValue> {
         match self {
-            Kind::Duration { min, max } => item.span_within(min..=max).map(Read::Duration),
-            Kind::Count { min, max } => item.u64(min..=max).map(Read::Count),
-            Kind::Resource { of, min, max, rare } => item.resource(of, min..=max, rare).map(Read::Count),
-            Kind::IntOrPercent => item.int_or_percent().map(Read::IntOrPercent),
-            Kind::Bool => item.bool().map(Read::Bool),
-            Kind::Text => item.string().map(|text| Read::Text(text.to_owned())),
-            Kind::Names => item.names().map(|names| Read::Names(names.into_iter().map(str::to_owned).collect())),
+            Kind::Duration { min, max } => item.span_within(min..=max).map(ParsedValue::Duration),
+            Kind::Count { min, max } => item.u64(min..=max).map(ParsedValue::Count),
+            Kind::Resource { of, min, max, rare } => item.resource(of, min..=max, rare).map(ParsedValue::Count),
+            Kind::IntOrPercent => item.int_or_percent().map(ParsedValue::IntOrPercent),
+            Kind::Bool => item.bool().map(ParsedValue::Bool),
+            Kind::Text => item.string().map(|text| ParsedValue::Text(text.to_owned())),
+            Kind::Names => item.names().map(|names| ParsedValue::Names(names.into_iter().map(str::to_owned).collect())),
             Kind::Choice(names) => {
                 let offered: Vec<(&str, &'static str)> = names.iter().map(|&name| (name, name)).collect();
-                item.choice(&offered).map(Read::Choice)
+                item.choice(&offered).map(ParsedValue::Choice)
             }
-            Kind::Ratio => item.ratio().map(Read::Ratio),
-            Kind::Rate => item.rate().map(Read::Rate),
-            Kind::Dist => item.dist().map(Read::Dist),
+            Kind::Ratio => item.ratio().map(ParsedValue::Ratio),
+            Kind::Rate => item.rate().map(ParsedValue::Rate),
+            Kind::Dist => item.dist().map(ParsedValue::Dist),
         }
     }
 
     /// Returns a fallback for an invalid declared default. The catalog tests ensure that it is never needed.
-    fn nothing(self) -> Read {
+    fn fallback_value(self) -> ParsedValue {
         match self {
-            Kind::Duration { min, .. } => Read::Duration(min),
-            Kind::Count { min, .. } | Kind::Resource { min, .. } => Read::Count(min),
-            Kind::IntOrPercent => Read::IntOrPercent(IntOrPercent::Int(0)),
-            Kind::Bool => Read::Bool(false),
-            Kind::Text => Read::Text(String::new()),
-            Kind::Names => Read::Names(Vec::new()),
-            Kind::Choice(names) => Read::Choice(names.first().copied().unwrap_or_default()),
-            Kind::Ratio => Read::Ratio(Ratio::ZERO),
-            Kind::Rate => Read::Rate(Rate::ZERO),
-            Kind::Dist => Read::Dist(Dist::Fixed(Span::ZERO)),
+            Kind::Duration { min, .. } => ParsedValue::Duration(min),
+            Kind::Count { min, .. } | Kind::Resource { min, .. } => ParsedValue::Count(min),
+            Kind::IntOrPercent => ParsedValue::IntOrPercent(IntOrPercent::Int(0)),
+            Kind::Bool => ParsedValue::Bool(false),
+            Kind::Text => ParsedValue::Text(String::new()),
+            Kind::Names => ParsedValue::Names(Vec::new()),
+            Kind::Choice(names) => ParsedValue::Choice(names.first().copied().unwrap_or_default()),
+            Kind::Ratio => ParsedValue::Ratio(Ratio::ZERO),
+            Kind::Rate => ParsedValue::Rate(Rate::ZERO),
+            Kind::Dist => ParsedValue::Dist(Dist::Fixed(Span::ZERO)),
         }
     }
 
     /// Describes the accepted values, such as `a duration from 0s to 1h`.
-    pub(super) fn described(self) -> String {
+    pub(super) fn describe(self) -> String {
         match self {
             Kind::Duration { min, max } if max >= quantity::LONGEST => format!("a duration of at least {min}"),
             Kind::Duration { min, max } => format!("a duration from {min} to {max}"),
@@ -169,13 +169,13 @@ impl Kind {
 #[derive(Clone, Debug)]
 pub struct Values {
     entry: &'static Entry,
-    fields: Vec<Field>,
+    fields: Vec<SettingValue>,
 }
 
 /// The value of one setting.
 #[derive(Clone, Debug)]
-pub(super) struct Field {
-    read: Read,
+pub(super) struct SettingValue {
+    read: ParsedValue,
     /// The value formatted as TOML.
     pub(super) text: String,
     /// The value's location in the scenario. `None` if the default is used.
@@ -189,10 +189,10 @@ pub fn read(entry: &'static Entry, reader: &mut Reader<'_>) -> Values {
 }
 
 impl Setting {
-    fn read_field(&self, reader: &mut Reader<'_>) -> Field {
+    fn read_field(&self, reader: &mut Reader<'_>) -> SettingValue {
         let item = reader.optional(self.key);
         match (self.kind.read(&item), item.value()) {
-            (Some(read), Some(value)) => Field { read, text: printed_value(value), given: Some(value.place) },
+            (Some(read), Some(value)) => SettingValue { read, text: printed_value(value), given: Some(value.place) },
             (Some(_) | None, _) => self.default_field(),
         }
     }
@@ -204,13 +204,17 @@ impl Setting {
         (parse(&sources, id, &problems), problems)
     }
 
-    fn default_field(&self) -> Field {
+    fn default_field(&self) -> SettingValue {
         let (table, problems) = self.default_table();
         let mut reader = Reader::new(&table, &problems);
         let read = self.kind.read(&reader.optional(self.key));
         reader.abandon();
         debug_assert!(read.is_some(), "the default of setting `{}` is invalid: {:?}", self.key, problems.sorted());
-        Field { read: read.unwrap_or_else(|| self.kind.nothing()), text: self.default.to_owned(), given: None }
+        SettingValue {
+            read: read.unwrap_or_else(|| self.kind.fallback_value()),
+            text: self.default.to_owned(),
+            given: None,
+        }
     }
 }
 
@@ -265,7 +269,7 @@ macro_rules! lookups {
         /// # Panics
         /// In debug builds, if the entry declares no such setting of this kind.
         pub fn $name(&self, key: &str) -> $out {
-            if let Some(Read::$kind($value)) = self.field(key).map(|field| &field.read) {
+            if let Some(ParsedValue::$kind($value)) = self.field(key).map(|field| &field.read) {
                 return $give;
             }
             debug_assert!(false, "`{}` declares no setting `{key}` of the requested type", self.entry.name);
@@ -309,7 +313,7 @@ impl Values {
 
     /// Returns the explicitly set values of `self`, and those of `base` for all other settings. Both must belong to the
     /// same entry.
-    pub(crate) fn or(&self, base: &Values) -> Values {
+    pub(crate) fn with_fallback(&self, base: &Values) -> Values {
         let fields =
             self.fields.iter().zip(&base.fields).map(|(own, base)| if own.given.is_some() { own } else { base });
         Values { entry: self.entry, fields: fields.cloned().collect() }
@@ -333,11 +337,11 @@ impl Values {
     }
 
     /// Returns each setting's declaration paired with its value.
-    pub(super) fn pairs(&self) -> impl Iterator<Item = (&'static Setting, &Field)> {
+    pub(super) fn pairs(&self) -> impl Iterator<Item = (&'static Setting, &SettingValue)> {
         self.entry.settings.iter().zip(&self.fields)
     }
 
-    fn field(&self, key: &str) -> Option<&Field> {
+    fn field(&self, key: &str) -> Option<&SettingValue> {
         self.pairs().find(|(setting, _)| setting.key == key).map(|(_, field)| field)
     }
 }
@@ -351,7 +355,7 @@ pub(super) mod tests {
         Setting { key, about: "A thing that can be set.", kind, default, unit: "", source: "kubectl drain --help" }
     }
 
-    pub(in super::super) static SOUND: Entry = Entry {
+    pub(in super::super) static VALID_ENTRY: Entry = Entry {
         name: "rolling",
         about: "Replaces one node after another.",
         details: "It drains a node, replaces it, and waits until its successor is ready before it goes on with \
@@ -374,7 +378,7 @@ pub(super) mod tests {
         sources: &["kubernetes/kubectl pkg/drain/drain.go"],
     };
 
-    static UNSOUND: Entry = Entry {
+    static INVALID_ENTRY: Entry = Entry {
         name: "Un sound",
         about: "",
         details: "",
@@ -389,8 +393,8 @@ pub(super) mod tests {
 
     #[test]
     fn every_default_parses_as_its_own_kind() {
-        assert_eq!(SOUND.mistakes(), Vec::<String>::new());
-        let values = SOUND.defaults();
+        assert_eq!(VALID_ENTRY.mistakes(), Vec::<String>::new());
+        let values = VALID_ENTRY.defaults();
         assert_eq!(values.count("batch"), 1);
         assert_eq!(values.span("drain_timeout"), Span::mins(10));
         assert_eq!(values.int_or_percent("surge"), IntOrPercent::Percent(25));
@@ -403,8 +407,8 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_record_with_mistakes_is_told_all_of_them() {
-        let said = UNSOUND.mistakes().join("\n");
+    fn an_invalid_entry_reports_all_of_its_mistakes() {
+        let said = INVALID_ENTRY.mistakes().join("\n");
         for wanted in [
             "is not a valid name",
             "lacks a description",
@@ -419,12 +423,12 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn wrong_values_are_reported_and_the_default_holds() {
+    fn invalid_values_are_reported_and_fall_back_to_the_default() {
         let (mut sources, problems) = (Sources::new(), Diagnostics::new());
         let id = sources.add("x", "batch = 0\norder = \"oldst\"\ndrain_timeout = \"90s\"\nsurg = 1\n");
         let table = parse(&sources, id, &problems);
         let mut reader = Reader::new(&table, &problems);
-        let values = read(&SOUND, &mut reader);
+        let values = read(&VALID_ENTRY, &mut reader);
         reader.finish();
         assert_eq!((values.count("batch"), values.choice("order")), (1, "oldest"));
         assert_eq!(values.span("drain_timeout"), Span::secs(90));
@@ -442,7 +446,7 @@ pub(super) mod tests {
     #[test]
     #[cfg(debug_assertions)]
     #[should_panic(expected = "declares no setting `bach`")]
-    fn asking_for_an_undeclared_key_is_a_mistake_in_the_program() {
-        SOUND.defaults().count("bach");
+    fn reading_an_undeclared_key_is_a_programming_error() {
+        VALID_ENTRY.defaults().count("bach");
     }
 }

@@ -29,7 +29,7 @@ impl TextSpan {
 }
 
 /// Returns the last character boundary at or before byte `at`.
-pub(super) fn boundary(text: &str, at: usize) -> usize {
+pub(super) fn floor_char_boundary(text: &str, at: usize) -> usize {
     // A UTF-8 character has at most four bytes, so this checks at most four offsets.
     (0..=at.min(text.len())).rev().find(|&at| text.is_char_boundary(at)).unwrap_or(0)
 }
@@ -46,7 +46,7 @@ pub struct Source {
 impl Source {
     /// Returns the 1-based line and column of byte `at`. Columns count characters. Offsets past the end are clamped.
     pub fn line_column(&self, at: usize) -> (usize, usize) {
-        let before = &self.text[..boundary(&self.text, at)];
+        let before = &self.text[..floor_char_boundary(&self.text, at)];
         let line_start = before.rfind('\n').map_or(0, |newline| newline + 1);
         (before.matches('\n').count() + 1, before[line_start..].chars().count() + 1)
     }
@@ -90,7 +90,7 @@ impl Sources {
     /// `None`.
     pub fn read(&mut self, path: &Path, problems: &Diagnostics) -> Option<SourceId> {
         let name = path.display().to_string();
-        match bytes_of(path) {
+        match read_limited(path) {
             Ok(bytes) => self.add_bytes(name, &bytes, problems),
             Err(reason) => {
                 let id = self.add(name, "");
@@ -104,7 +104,7 @@ impl Sources {
     pub fn add_bytes(&mut self, name: String, bytes: &[u8], problems: &Diagnostics) -> Option<SourceId> {
         if bytes.len() as u64 > MAX_BYTES {
             let id = self.add(name, "");
-            problems.report(Problem::error(code::UNREADABLE, too_large(), Place::Whole(id)));
+            problems.report(Problem::error(code::UNREADABLE, too_large_message(), Place::Whole(id)));
             return None;
         }
         if let Some(text) = utf16(bytes) {
@@ -133,12 +133,12 @@ impl Sources {
     }
 }
 
-fn too_large() -> String {
+fn too_large_message() -> String {
     format!("the file is larger than {} MiB, the limit for a scenario", MAX_BYTES >> 20)
 }
 
 /// Reads a regular file of at most [`MAX_BYTES`], or returns an error message.
-fn bytes_of(path: &Path) -> Result<Vec<u8>, String> {
+fn read_limited(path: &Path) -> Result<Vec<u8>, String> {
     let because = |error: std::io::Error| format!("cannot read the file: {}", escaped(&error.to_string()));
     // Check the file type before opening, because opening a FIFO blocks until it has a writer.
     let metadata = fs::metadata(path).map_err(because)?;
@@ -146,7 +146,7 @@ fn bytes_of(path: &Path) -> Result<Vec<u8>, String> {
         return Err("not a regular file".to_owned());
     }
     if metadata.len() > MAX_BYTES {
-        return Err(too_large());
+        return Err(too_large_message());
     }
     let mut bytes = Vec::new();
     // Limit the read too: the file may have grown, or may report a size of zero, as in /proc.
@@ -160,20 +160,20 @@ mod tests {
     use super::*;
     use crate::config::render;
 
-    fn complaint(bytes: &[u8]) -> String {
+    fn error_for_bytes(bytes: &[u8]) -> String {
         let (mut sources, problems) = (Sources::new(), Diagnostics::new());
         assert!(sources.add_bytes("plan.toml".to_owned(), bytes, &problems).is_none());
         render(&sources, &problems)
     }
 
     #[test]
-    fn a_byte_that_is_not_utf8_is_named_with_its_place() {
-        let said = complaint(b"a = 1\nb = \"x\xffy\"\n");
+    fn invalid_utf8_is_reported_with_its_location() {
+        let said = error_for_bytes(b"a = 1\nb = \"x\xffy\"\n");
         assert!(
             said.starts_with("plan.toml:2:7: error[E0102]: byte 12 of the file (0xff) is not valid UTF-8\n"),
             "{said}"
         );
-        let marked = complaint(b"\xef\xbb\xbfb = \"x\xffy\"\n");
+        let marked = error_for_bytes(b"\xef\xbb\xbfb = \"x\xffy\"\n");
         assert!(marked.starts_with("plan.toml:1:7: error[E0102]: byte 9 "), "{marked}");
     }
 
@@ -187,13 +187,13 @@ mod tests {
     }
 
     #[test]
-    fn a_file_of_another_kind_is_no_scenario_with_mistakes() {
-        let said = complaint(b"PK\x03\x04\x14\0\0\0\0\0plan.toml");
+    fn a_binary_file_is_reported_as_such_not_as_syntax_errors() {
+        let said = error_for_bytes(b"PK\x03\x04\x14\0\0\0\0\0plan.toml");
         assert!(said.starts_with("plan.toml:1:1: error[E0102]: the file is a zip archive, not a text file"), "{said}");
     }
 
     #[test]
-    fn a_mark_of_utf8_in_front_is_dropped() {
+    fn a_leading_utf8_bom_is_dropped() {
         let (mut sources, problems) = (Sources::new(), Diagnostics::new());
         let id = sources.add_bytes("x".to_owned(), b"\xef\xbb\xbfa = 1", &problems);
         assert_eq!(id.map(|id| sources.text(id)), Some("a = 1"));

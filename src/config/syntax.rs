@@ -7,36 +7,36 @@ use toml::de::{DeTable, DeValue, Error};
 use super::diagnostic::{Diagnostics, Problem, code};
 use super::nearest::nearest;
 use super::nesting;
-use super::source::{SourceId, boundary};
-use super::table::shifted;
-use super::value::shortened;
+use super::source::{SourceId, floor_char_boundary};
+use super::table::location_in_source;
+use super::value::truncated;
 use crate::base::ColdSort;
 
 /// Maximum number of duplicate keys whose first definition is located. Each one costs another parse.
-const TRACED_DUPLICATES: usize = 16;
+const MAX_TRACED_DUPLICATES: usize = 16;
 
 /// In texts larger than this many bytes, only one duplicate key has its first definition located.
-const TRACED_BYTES: usize = 64 << 10;
+const MAX_TRACED_BYTES: usize = 64 << 10;
 
 /// Maximum number of lines with a key but no value that error recovery skips.
-const LONE_KEYS: usize = 64;
+const MAX_VALUELESS_KEYS: usize = 64;
 
 /// Maximum number of bytes to scan backwards for the start of a line. Bounds the cost of many errors on one huge line.
-const LOOKED_BACK: usize = 512;
+const MAX_LOOKBACK_BYTES: usize = 512;
 
 /// Maximum number of errors examined within one array.
-const SEARCHED: usize = 64;
+const MAX_ERRORS_PER_ARRAY: usize = 64;
 
 /// Maximum number of errors processed per text. Further ones are only counted.
-const KEPT: usize = 10_000;
+const MAX_ERRORS: usize = 10_000;
 
 /// The syntax errors of one TOML text, sorted by position.
-pub(super) struct Syntax {
-    errors: Vec<Found>,
+pub(super) struct SyntaxErrors {
+    errors: Vec<SyntaxError>,
     left_out: usize,
 }
 
-struct Found {
+struct SyntaxError {
     range: Range<usize>,
     message: String,
     help: Option<String>,
@@ -48,14 +48,15 @@ struct Found {
     line: usize,
 }
 
-impl Syntax {
-    pub(super) fn of(text: &str, errors: &[Error]) -> Syntax {
+impl SyntaxErrors {
+    pub(super) fn of(text: &str, errors: &[Error]) -> SyntaxErrors {
         let start = |error: &Error| error.span().map_or(text.len(), |span| span.start);
         let mut first: Vec<&Error> = errors.iter().collect();
         first.cold_sort_by_key(|error| start(error));
-        first.truncate(KEPT);
-        let open = nesting::open_before(text, first.iter().map(|error| start(error)));
-        let mut found: Vec<Found> = first.iter().zip(open).map(|(error, open)| Found::of(text, error, open)).collect();
+        first.truncate(MAX_ERRORS);
+        let open = nesting::enclosing_brackets(text, first.iter().map(|error| start(error)));
+        let mut found: Vec<SyntaxError> =
+            first.iter().zip(open).map(|(error, open)| SyntaxError::of(text, error, open)).collect();
         found.cold_sort_by_key(|error| (error.range.start, error.range.end));
         let (mut line, mut counted) = (0, 0);
         for error in &mut found {
@@ -63,19 +64,19 @@ impl Syntax {
             counted = error.range.start;
             error.line = line;
         }
-        let mut traces = if text.len() > TRACED_BYTES { 1 } else { TRACED_DUPLICATES };
+        let mut traces = if text.len() > MAX_TRACED_BYTES { 1 } else { MAX_TRACED_DUPLICATES };
         for error in found.iter_mut().filter(|error| error.code == code::DUPLICATE) {
             if traces == 0 {
                 break;
             }
             traces -= 1;
-            error.trace_duplicate(text);
+            error.label_first_definition(text);
         }
-        Syntax { left_out: errors.len() - found.len(), errors: found }
+        SyntaxErrors { left_out: errors.len() - found.len(), errors: found }
     }
 
     /// Returns whether an error overlaps or adjoins `range`, which makes the value parsed there unreliable.
-    pub(super) fn touches(&self, range: &Range<usize>) -> bool {
+    pub(super) fn has_error_touching(&self, range: &Range<usize>) -> bool {
         let next = self.errors.partition_point(|error| error.range.start < range.start);
         let before = next.checked_sub(1).and_then(|index| self.errors.get(index));
         before.is_some_and(|error| error.range.end > range.start)
@@ -83,10 +84,10 @@ impl Syntax {
     }
 
     /// Returns whether an error that breaks the document's structure starts within `range`.
-    pub(super) fn breaks(&self, range: &Range<usize>) -> bool {
+    pub(super) fn has_structural_error_in(&self, range: &Range<usize>) -> bool {
         let next = self.errors.partition_point(|error| error.range.start < range.start);
         let within = self.errors[next..].iter().take_while(|error| error.range.start < range.end);
-        within.take(SEARCHED).any(|error| error.damage)
+        within.take(MAX_ERRORS_PER_ARRAY).any(|error| error.damage)
     }
 
     /// Reports the syntax errors, except those that are consequences of earlier ones.
@@ -96,37 +97,37 @@ impl Syntax {
         let swallowed: Vec<(Range<usize>, usize)> = unclosed
             .filter_map(|error| error.label.as_ref().map(|(gave_up, _)| (error.range.clone(), gave_up.end)))
             .collect();
-        problems.leave_out(self.left_out);
-        let mut last: Option<&Found> = None;
+        problems.count_omitted(self.left_out);
+        let mut last: Option<&SyntaxError> = None;
         for error in &self.errors {
             if error.damage {
-                problems.note_damage(id, error.range.start.saturating_add_signed(offset));
+                problems.note_broken_syntax(id, error.range.start.saturating_add_signed(offset));
             }
             let start = error.range.start;
             let follower = swallowed.iter().any(|(open, end)| start > open.start && start <= *end);
-            if follower || last.is_some_and(|last| last.is_followed_by(error)) {
+            if follower || last.is_some_and(|last| last.likely_causes(error)) {
                 continue;
             }
             last = Some(error);
-            let place = shifted(id, offset, error.range.clone());
+            let place = location_in_source(id, offset, error.range.clone());
             let mut problem = Problem::error(error.code, error.message.clone(), place);
             problem.help.clone_from(&error.help);
             if let Some((range, text)) = &error.label {
-                problem = problem.label(shifted(id, offset, range.clone()), *text);
+                problem = problem.label(location_in_source(id, offset, range.clone()), *text);
             }
             problems.report(problem);
         }
     }
 }
 
-impl Found {
-    fn of(text: &str, error: &Error, open: Option<usize>) -> Found {
+impl SyntaxError {
+    fn of(text: &str, error: &Error, open: Option<usize>) -> SyntaxError {
         // Only the error for an overlong key path has no span, and such paths are rejected before parsing.
         let range = error.span().unwrap_or(text.len()..text.len());
-        let start = boundary(text, range.start);
-        let range = start..boundary(text, range.end).max(start);
+        let start = floor_char_boundary(text, range.start);
+        let range = start..floor_char_boundary(text, range.end).max(start);
         let said = error.message();
-        let mut found = Found {
+        let mut found = SyntaxError {
             range,
             message: said.strip_suffix(", expected nothing").unwrap_or(said).to_owned(),
             help: None,
@@ -135,14 +136,14 @@ impl Found {
             damage: true,
             line: 0,
         };
-        found.word(text, open);
+        found.clarify_message(text, open);
         found
     }
 
     /// Replaces misleading parser messages with clearer ones, and determines whether the error breaks the structure.
-    fn word(&mut self, text: &str, open: Option<usize>) {
+    fn clarify_message(&mut self, text: &str, open: Option<usize>) {
         let written = &text[self.range.clone()];
-        let line = recent(&text[..self.range.start]);
+        let line = last_line(&text[..self.range.start]);
         let near = written.chars().chain(text[self.range.start..].chars().next());
         if let Some(space) = near.into_iter().find(|c| c.is_whitespace() && !c.is_ascii()) {
             self.damage = !self.message.starts_with("string values must be quoted");
@@ -159,22 +160,22 @@ impl Found {
             if written.is_empty() {
                 self.message = "a value is missing".to_owned();
             } else {
-                self.word_value(written);
+                self.clarify_bare_value(written);
             }
         } else if self.message.starts_with("duplicate key") {
             self.damage = false;
             self.code = code::DUPLICATE;
-            self.message = format!("duplicate key `{}`", shortened(written));
+            self.message = format!("duplicate key `{}`", truncated(written));
         } else if self.message.starts_with("cannot extend value of type") {
             self.damage = false;
             self.code = code::DUPLICATE;
             let kind = self.message.split(' ').nth(5).unwrap_or("another type");
             self.message =
-                format!("`{}` cannot be used as a table: it already has a value of type {kind}", shortened(written));
-        } else if self.message.starts_with("invalid ") && is_word(written) {
+                format!("`{}` cannot be used as a table: it already has a value of type {kind}", truncated(written));
+        } else if self.message.starts_with("invalid ") && is_bare_word(written) {
             // The parser guesses the type from the first letter, so it takes `three` for `true` and `none` for `nan`.
             self.damage = false;
-            self.word_value(written);
+            self.clarify_bare_value(written);
         } else if self.message.starts_with("invalid float") || self.message.starts_with("invalid integer") {
             self.damage = false;
             self.help = Some("put strings, including versions, in quotes: \"1.14.10\"".to_owned());
@@ -186,7 +187,7 @@ impl Found {
                 self.range = open..open + 1;
             }
         } else if self.message.starts_with("invalid ") && self.message.contains("string, ") {
-            self.word_string(text);
+            self.clarify_string_error(text);
         } else if written.contains('\u{feff}') || text[self.range.start..].starts_with('\u{feff}') {
             self.message = "unexpected byte order mark (U+FEFF)".to_owned();
             self.help = Some("remove the byte order mark; it is allowed only at the start of a file".to_owned());
@@ -205,12 +206,12 @@ impl Found {
     }
 
     /// Sets the message and help for an unquoted value that is not a number or a boolean.
-    fn word_value(&mut self, written: &str) {
-        let plain = written.trim_matches(TYPOGRAPHIC);
-        let shown = shortened(written);
+    fn clarify_bare_value(&mut self, written: &str) {
+        let plain = written.trim_matches(TYPOGRAPHIC_QUOTES);
+        let shown = truncated(written);
         if plain.len() < written.len() {
             self.message = format!("`{shown}` uses curly (typographic) quotes, which TOML does not accept");
-            self.help = Some(format!("use straight quotes: {}", quoted(&shortened(plain))));
+            self.help = Some(format!("use straight quotes: {}", quoted(&truncated(plain))));
             return;
         }
         self.message = format!("`{shown}` is not a valid TOML value");
@@ -225,7 +226,7 @@ impl Found {
     }
 
     /// Sets the message for an error inside a string, or for a missing value that the parser reports as a bad string.
-    fn word_string(&mut self, text: &str) {
+    fn clarify_string_error(&mut self, text: &str) {
         let (before, rest) = text.split_at(self.range.start);
         self.damage = self.message.starts_with("invalid multi-line");
         let stray = rest.chars().next().is_some_and(|c| c.is_control() && c != '\n' && c != '\r');
@@ -237,7 +238,7 @@ impl Found {
             // The parser's own message is clear enough.
         } else if self.damage {
             self.message = format!("unterminated string: the closing `{}` is missing", mark.repeat(3));
-        } else if recent(before).contains(mark) {
+        } else if last_line(before).contains(mark) {
             self.message = format!("unterminated string: the closing `{mark}` is missing");
         } else {
             self.message = "a value is missing".to_owned();
@@ -246,19 +247,19 @@ impl Found {
 
     /// Returns whether the later error `other` is probably caused by this one. After a structural error, the parser
     /// keeps guessing until the end of the line.
-    fn is_followed_by(&self, other: &Found) -> bool {
+    fn likely_causes(&self, other: &SyntaxError) -> bool {
         let guessed = self.line == other.line && other.code == code::SYNTAX && (self.damage || other.damage);
         guessed || (self.range == other.range && self.message == other.message)
     }
 
     /// Labels the first definition of a duplicate key. Renames the duplicate, parses the text again, and looks up the
     /// original name in the table that contains the renamed key.
-    fn trace_duplicate(&mut self, text: &str) {
+    fn label_first_definition(&mut self, text: &str) {
         let written = &text[self.range.clone()];
-        let Some(name) = key_name(written) else { return };
-        let without = format!("{}{RENAMED}{}", &text[..self.range.start], &text[self.range.end..]);
+        let Some(name) = decode_key(written) else { return };
+        let without = format!("{}{PLACEHOLDER_KEY}{}", &text[..self.range.start], &text[self.range.end..]);
         let (tree, _) = DeTable::parse_recoverable(&without);
-        let first = first_place(tree.get_ref(), self.range.start, &name);
+        let first = first_definition(tree.get_ref(), self.range.start, &name);
         if let Some(range) = first.filter(|range| range.end <= self.range.start) {
             self.label = Some((range, "first defined here"));
         }
@@ -267,13 +268,13 @@ impl Found {
 
 /// Returns the text with every line that has a key but no value blanked out, because the parser stops at such lines.
 /// Keeps only those lines' errors in `errors`; parsing again finds the others. Returns `None` if there is no such line.
-pub(super) fn without_lone_keys(text: &str, errors: &mut Vec<Error>) -> Option<String> {
+pub(super) fn without_valueless_keys(text: &str, errors: &mut Vec<Error>) -> Option<String> {
     let valueless = errors.iter().filter(|error| error.message().starts_with("key with no value"));
     let mut places: Vec<usize> = valueless.filter_map(Error::span).map(|span| span.start).collect();
     places.sort_unstable();
-    let open = nesting::open_before(text, places.iter().copied());
+    let open = nesting::enclosing_brackets(text, places.iter().copied());
     let outside = places.into_iter().zip(open).filter(|(at, open)| open.is_none() && text.is_char_boundary(*at));
-    let lone: Vec<usize> = outside.map(|(at, _)| at).take(LONE_KEYS).collect();
+    let lone: Vec<usize> = outside.map(|(at, _)| at).take(MAX_VALUELESS_KEYS).collect();
     if lone.is_empty() {
         return None;
     }
@@ -290,22 +291,22 @@ pub(super) fn without_lone_keys(text: &str, errors: &mut Vec<Error>) -> Option<S
 }
 
 /// Typographic quotes that word processors and chat apps substitute for ASCII quotes.
-const TYPOGRAPHIC: [char; 8] =
+const TYPOGRAPHIC_QUOTES: [char; 8] =
     ['\u{201c}', '\u{201d}', '\u{201e}', '\u{2018}', '\u{2019}', '\u{201a}', '\u{ab}', '\u{bb}'];
 
 /// A placeholder key, unlikely in real input, that temporarily replaces a duplicate key.
-const RENAMED: &str = "\"\\u0000\"";
+const PLACEHOLDER_KEY: &str = "\"\\u0000\"";
 
 /// Decodes a TOML key as written, resolving quotes and escapes.
-pub(super) fn key_name(written: &str) -> Option<String> {
+pub(super) fn decode_key(written: &str) -> Option<String> {
     let line = format!("{written} = 0");
     let (tree, errors) = DeTable::parse_recoverable(&line);
     let key = tree.get_ref().keys().next().filter(|_| errors.is_empty())?;
     Some(key.get_ref().clone().into_owned())
 }
 
-/// Returns the span of key `name` in the table that contains the `RENAMED` placeholder at byte `at`.
-fn first_place(root: &DeTable<'_>, at: usize, name: &str) -> Option<Range<usize>> {
+/// Returns the span of key `name` in the table that contains the `PLACEHOLDER_KEY` placeholder at byte `at`.
+fn first_definition(root: &DeTable<'_>, at: usize, name: &str) -> Option<Range<usize>> {
     let mut tables = vec![root];
     let mut arrays = Vec::new();
     while let Some(table) = tables.pop() {
@@ -328,14 +329,14 @@ fn first_place(root: &DeTable<'_>, at: usize, name: &str) -> Option<Range<usize>
     None
 }
 
-/// Returns the last line of the text, limited to its final [`LOOKED_BACK`] bytes.
-fn recent(text: &str) -> &str {
-    let near = &text[boundary(text, text.len().saturating_sub(LOOKED_BACK))..];
+/// Returns the last line of the text, limited to its final [`MAX_LOOKBACK_BYTES`] bytes.
+fn last_line(text: &str) -> &str {
+    let near = &text[floor_char_boundary(text, text.len().saturating_sub(MAX_LOOKBACK_BYTES))..];
     near.rsplit('\n').next().unwrap_or(near)
 }
 
 /// Returns whether the text is a bare word: it starts with a letter and has no quotes.
-fn is_word(written: &str) -> bool {
+fn is_bare_word(written: &str) -> bool {
     written.starts_with(|c: char| c.is_alphabetic()) && !written.contains(['"', '\''])
 }
 

@@ -6,8 +6,8 @@ use toml::de::{DeTable, DeValue};
 use super::diagnostic::{Diagnostics, Place, Problem, code};
 use super::nesting;
 use super::source::{SourceId, Sources, TextSpan};
-use super::syntax::{self, Syntax};
-use super::value::{Key, Table, Value, ValueKind, shortened};
+use super::syntax::{self, SyntaxErrors};
+use super::value::{Key, Table, Value, ValueKind, truncated};
 
 /// Maximum number of values, including tables and arrays, in one text. A scenario may list every pod of a large
 /// cluster.
@@ -17,11 +17,11 @@ pub const MAX_VALUES: usize = 2_000_000;
 pub fn parse(sources: &Sources, id: SourceId, problems: &Diagnostics) -> Table {
     let text = sources.text(id);
     let empty = Table::empty(Place::At(id, TextSpan::default()));
-    if report_depth(text, id, 0, problems) {
+    if report_if_too_deep(text, id, 0, problems) {
         return empty;
     }
     let (first, mut errors) = DeTable::parse_recoverable(text);
-    let patched = syntax::without_lone_keys(text, &mut errors);
+    let patched = syntax::without_valueless_keys(text, &mut errors);
     let parsed = match &patched {
         Some(patched) => {
             let (second, more) = DeTable::parse_recoverable(patched);
@@ -30,9 +30,9 @@ pub fn parse(sources: &Sources, id: SourceId, problems: &Diagnostics) -> Table {
         }
         None => first,
     };
-    let syntax = Syntax::of(text, &errors);
+    let syntax = SyntaxErrors::of(text, &errors);
     syntax.report(id, 0, problems);
-    let mut convert = Convert { id, offset: 0, text, syntax, problems, left: MAX_VALUES };
+    let mut convert = TomlConverter { id, offset: 0, text, syntax, problems, left: MAX_VALUES };
     let mut table = convert.table(parsed.into_inner(), empty.place, 1);
     table.place = empty.place;
     table
@@ -46,16 +46,16 @@ pub(super) fn parse_value(sources: &Sources, id: SourceId, offset: usize, proble
     let prefix = "v=";
     let line = format!("{prefix}{text}");
     let shift = offset as isize - prefix.len() as isize;
-    if report_depth(&line, id, shift, problems) {
+    if report_if_too_deep(&line, id, shift, problems) {
         return None;
     }
     let (parsed, errors) = DeTable::parse_recoverable(&line);
-    let syntax = Syntax::of(&line, &errors);
+    let syntax = SyntaxErrors::of(&line, &errors);
     if !errors.is_empty() {
         syntax.report(id, shift, problems);
         return None;
     }
-    let mut convert = Convert { id, offset: shift, text: &line, syntax, problems, left: MAX_VALUES };
+    let mut convert = TomlConverter { id, offset: shift, text: &line, syntax, problems, left: MAX_VALUES };
     let mut table = convert.table(parsed.into_inner(), Place::Nowhere, 1);
     let (_, value) = table.entries.pop()?;
     if !table.entries.is_empty() {
@@ -67,37 +67,37 @@ pub(super) fn parse_value(sources: &Sources, id: SourceId, offset: usize, proble
     Some(value).filter(|value| value.kind != ValueKind::Invalid)
 }
 
-fn report_depth(text: &str, id: SourceId, offset: isize, problems: &Diagnostics) -> bool {
-    let Some(at) = nesting::too_deep(text) else { return false };
-    let place = shifted(id, offset, at..at + 1);
+fn report_if_too_deep(text: &str, id: SourceId, offset: isize, problems: &Diagnostics) -> bool {
+    let Some(at) = nesting::first_too_deep_offset(text) else { return false };
+    let place = location_in_source(id, offset, at..at + 1);
     let message = format!("tables and arrays are nested deeper than {} levels", nesting::MAX_DEPTH);
-    problems.note_damage(id, 0);
+    problems.note_broken_syntax(id, 0);
     problems.report(Problem::error(code::TOO_MUCH, message, place));
     true
 }
 
 /// Converts `range`, relative to a text that starts `offset` bytes into its source, to a location in that source.
-pub(super) fn shifted(id: SourceId, offset: isize, range: std::ops::Range<usize>) -> Place {
+pub(super) fn location_in_source(id: SourceId, offset: isize, range: std::ops::Range<usize>) -> Place {
     let shift = |at: usize| at.saturating_add_signed(offset);
     Place::At(id, TextSpan::new(shift(range.start), shift(range.end)))
 }
 
 /// Converts the `toml` crate's parse tree to this module's `Table` and `Value` types.
-struct Convert<'a> {
+struct TomlConverter<'a> {
     id: SourceId,
     offset: isize,
     text: &'a str,
-    syntax: Syntax,
+    syntax: SyntaxErrors,
     problems: &'a Diagnostics,
     left: usize,
 }
 
-impl Convert<'_> {
-    fn place(&self, range: std::ops::Range<usize>) -> Place {
-        shifted(self.id, self.offset, range)
+impl TomlConverter<'_> {
+    fn location(&self, range: std::ops::Range<usize>) -> Place {
+        location_in_source(self.id, self.offset, range)
     }
 
-    fn refuse(&self, code: &'static str, message: String, place: Place) -> ValueKind {
+    fn report_invalid(&self, code: &'static str, message: String, place: Place) -> ValueKind {
         self.problems.report(Problem::error(code, message, place));
         ValueKind::Invalid
     }
@@ -108,7 +108,7 @@ impl Convert<'_> {
         pairs.sort_by_key(|(key, _)| key.span().start);
         let mut table = Table::empty(place);
         for (key, value) in pairs {
-            let key_place = self.place(key.span());
+            let key_place = self.location(key.span());
             let mut value = self.value(value, depth);
             if matches!(value.place, Place::At(_, TextSpan { start: 0, end: 0 })) {
                 value.place = key_place;
@@ -121,22 +121,22 @@ impl Convert<'_> {
 
     fn value(&mut self, parsed: Spanned<DeValue<'_>>, depth: usize) -> Value {
         let range = parsed.span();
-        let place = self.place(range.clone());
+        let place = self.location(range.clone());
         if self.left == 0 {
             return Value { kind: ValueKind::Invalid, place };
         }
         self.left -= 1;
         let kind = if self.left == 0 {
-            self.problems.note_damage(self.id, 0);
-            self.refuse(
+            self.problems.note_broken_syntax(self.id, 0);
+            self.report_invalid(
                 code::TOO_MUCH,
                 format!("the input has more than {MAX_VALUES} values, the limit for a scenario"),
                 place,
             )
         } else if depth > 2 * nesting::MAX_DEPTH {
             // Guards against stack overflow if error recovery nests more deeply than the initial scan counted.
-            self.problems.note_damage(self.id, 0);
-            self.refuse(
+            self.problems.note_broken_syntax(self.id, 0);
+            self.report_invalid(
                 code::TOO_MUCH,
                 format!("tables and arrays are nested deeper than {} levels", nesting::MAX_DEPTH),
                 place,
@@ -144,12 +144,12 @@ impl Convert<'_> {
         } else {
             match parsed.into_inner() {
                 // A structural error inside the array may have merged or dropped elements.
-                DeValue::Array(_) if self.syntax.breaks(&range) => ValueKind::Invalid,
+                DeValue::Array(_) if self.syntax.has_structural_error_in(&range) => ValueKind::Invalid,
                 DeValue::Array(items) => {
                     ValueKind::Array(items.into_iter().map(|item| self.value(item, depth + 1)).collect())
                 }
                 DeValue::Table(table) => ValueKind::Table(self.table(table, place, depth + 1)),
-                scalar if self.syntax.touches(&range) => {
+                scalar if self.syntax.has_error_touching(&range) => {
                     drop(scalar);
                     ValueKind::Invalid
                 }
@@ -167,8 +167,8 @@ impl Convert<'_> {
         match i64::from_str_radix(digits, radix) {
             Ok(number) => ValueKind::Integer(number),
             Err(_) => {
-                let message = format!("`{}` does not fit in a 64-bit integer", shortened(digits));
-                self.refuse(code::NUMBER, message, place)
+                let message = format!("`{}` does not fit in a 64-bit integer", truncated(digits));
+                self.report_invalid(code::NUMBER, message, place)
             }
         }
     }
@@ -178,10 +178,10 @@ impl Convert<'_> {
             Ok(number) if number.is_finite() => ValueKind::Float(if number == 0.0 { 0.0 } else { number }),
             Ok(_) | Err(_) => {
                 let message = match digits.bytes().any(|b| b.is_ascii_digit()) {
-                    true => format!("`{}` is too large for a floating-point number", shortened(digits)),
-                    false => format!("`{}` is not accepted: numbers must be finite", shortened(digits)),
+                    true => format!("`{}` is too large for a floating-point number", truncated(digits)),
+                    false => format!("`{}` is not accepted: numbers must be finite", truncated(digits)),
                 };
-                self.refuse(code::NUMBER, message, place)
+                self.report_invalid(code::NUMBER, message, place)
             }
         }
     }
@@ -189,8 +189,8 @@ impl Convert<'_> {
     fn datetime(&self, date: &toml::value::Datetime, range: &std::ops::Range<usize>, place: Place) -> ValueKind {
         let written = self.text.get(range.clone()).unwrap_or_default();
         if date.time.is_some_and(|time| time.second.is_some_and(|second| second > 59)) {
-            let message = format!("`{}` is a leap second, which is not accepted", shortened(written));
-            return self.refuse(code::NUMBER, message, place);
+            let message = format!("`{}` is a leap second, which is not accepted", truncated(written));
+            return self.report_invalid(code::NUMBER, message, place);
         }
         ValueKind::Datetime(date.to_string())
     }

@@ -7,7 +7,7 @@ use std::str::FromStr;
 const EFFECTS: [&str; 3] = ["NoSchedule", "NoExecute", "PreferNoSchedule"];
 
 /// The key of the taint that kubeadm and kOps put on control-plane nodes.
-pub(crate) const CONTROL_PLANE: &str = "node-role.kubernetes.io/control-plane";
+pub(crate) const CONTROL_PLANE_TAINT_KEY: &str = "node-role.kubernetes.io/control-plane";
 
 /// A node taint, written `key=value:Effect` or `key:Effect`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -31,18 +31,18 @@ impl Taint {
     }
 
     /// Whether the scheduler rejects the node for pods that do not tolerate this taint.
-    pub(crate) fn keeps_away(&self) -> bool {
+    pub(crate) fn blocks_scheduling(&self) -> bool {
         matches!(self.effect.as_str(), "NoSchedule" | "NoExecute")
     }
 
     /// Whether a pod with these tolerations can be scheduled despite this taint.
     /// Source: kubernetes `core/v1/toleration.go`, `ToleratesTaint`.
-    pub(crate) fn admits(&self, tolerations: &[Toleration]) -> bool {
+    pub(crate) fn allows_scheduling(&self, tolerations: &[Toleration]) -> bool {
         let matches = |wanted: &Option<String>, actual: &str| wanted.as_ref().is_none_or(|wanted| wanted == actual);
         let tolerates = |it: &Toleration| {
             matches(&it.key, &self.key) && matches(&it.value, &self.value) && matches(&it.effect, &self.effect)
         };
-        !self.keeps_away() || tolerations.iter().any(tolerates)
+        !self.blocks_scheduling() || tolerations.iter().any(tolerates)
     }
 }
 
@@ -110,13 +110,13 @@ mod tests {
         ] {
             let toleration: Toleration = text.parse().unwrap();
             assert_eq!(toleration.to_string(), text);
-            assert_eq!(taint.admits(&[toleration]), admitted, "{text}");
+            assert_eq!(taint.allows_scheduling(&[toleration]), admitted, "{text}");
         }
     }
 
     #[test]
     fn a_taint_needs_a_known_effect() {
         assert!("dedicated=db".parse::<Taint>().is_err() && "dedicated=db:Never".parse::<Taint>().is_err());
-        assert!("spot:PreferNoSchedule".parse::<Taint>().unwrap().admits(&[]));
+        assert!("spot:PreferNoSchedule".parse::<Taint>().unwrap().allows_scheduling(&[]));
     }
 }

@@ -55,7 +55,7 @@ impl Value {
     /// Describes the value and its type for messages, such as `the string "a"` or `a table`.
     pub fn described(&self) -> String {
         match &self.kind {
-            ValueKind::String(text) => format!("the string \"{}\"", shortened(text)),
+            ValueKind::String(text) => format!("the string \"{}\"", truncated(text)),
             ValueKind::Integer(number) => format!("the integer {number}"),
             ValueKind::Float(number) => format!("the float {number:?}"),
             ValueKind::Bool(flag) => format!("the boolean {flag}"),
@@ -68,9 +68,9 @@ impl Value {
 }
 
 /// Truncates the text to 40 characters, adding an ellipsis if it was longer.
-pub(super) fn shortened(text: &str) -> String {
-    const SHOWN: usize = 40;
-    match text.char_indices().nth(SHOWN) {
+pub(super) fn truncated(text: &str) -> String {
+    const MAX_CHARS: usize = 40;
+    match text.char_indices().nth(MAX_CHARS) {
         Some((end, _)) => format!("{}…", &text[..end]),
         None => text.to_owned(),
     }
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn the_hash_goes_by_meaning_not_by_spelling() {
+    fn the_hash_depends_on_values_not_on_formatting() {
         let plain = fingerprint("[a]\nb = 1000\nc = \"x\"\n[d]\ne = [0.0, true]\n");
         for same in [
             "[a]\r\nb = 1000\r\nc = \"x\"\r\n[d]\r\ne = [0.0, true]\r\n",

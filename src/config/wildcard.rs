@@ -1,24 +1,24 @@
 //! Wildcards in the path of an override, such as `app.*.pre_stop`.
 
 use super::diagnostic::{Problem, code};
-use super::overrides::{Segment, name_of};
+use super::overrides::{PathSegment, name_of};
 use super::value::{Key, Table, Value, ValueKind};
 
 const WILDCARD: char = '*';
 
 /// The concrete paths that `path` stands for in `root`. Everything up to the last wildcard must exist; the override
 /// creates the rest as usual.
-pub(super) fn expand(path: &[Segment], root: &Table) -> Result<Vec<Vec<Segment>>, Problem> {
+pub(super) fn expand(path: &[PathSegment], root: &Table) -> Result<Vec<Vec<PathSegment>>, Problem> {
     let Some(last) = path.iter().rposition(|segment| segment.key.name.contains(WILDCARD)) else {
         return Ok(vec![path.to_vec()]);
     };
     let (pattern, rest) = path.split_at(last + 1);
-    let mut found: Vec<(Vec<Segment>, &Value)> =
-        in_table(&pattern[0], root).into_iter().map(|(step, value)| (vec![step], value)).collect();
+    let mut found: Vec<(Vec<PathSegment>, &Value)> =
+        matches_in_table(&pattern[0], root).into_iter().map(|(step, value)| (vec![step], value)).collect();
     for segment in &pattern[1..] {
         let mut deeper = Vec::new();
         for (steps, parent) in found {
-            let children = in_value(segment, parent).into_iter();
+            let children = matches_in_value(segment, parent).into_iter();
             deeper.extend(children.map(|(step, value)| ([steps.clone(), vec![step]].concat(), value)));
         }
         found = deeper;
@@ -32,14 +32,14 @@ pub(super) fn expand(path: &[Segment], root: &Table) -> Result<Vec<Vec<Segment>>
     Ok(found.into_iter().map(|(steps, _)| [steps.as_slice(), rest].concat()).collect())
 }
 
-fn in_table<'t>(segment: &Segment, table: &'t Table) -> Vec<(Segment, &'t Value)> {
+fn matches_in_table<'t>(segment: &PathSegment, table: &'t Table) -> Vec<(PathSegment, &'t Value)> {
     let matching = table.entries.iter().filter(|(key, _)| !segment.is_index && matches(&segment.key.name, &key.name));
-    matching.map(|(key, value)| (step(segment, key.name.clone(), false), value)).collect()
+    matching.map(|(key, value)| (concrete_segment(segment, key.name.clone(), false), value)).collect()
 }
 
-fn in_value<'t>(segment: &Segment, parent: &'t Value) -> Vec<(Segment, &'t Value)> {
+fn matches_in_value<'t>(segment: &PathSegment, parent: &'t Value) -> Vec<(PathSegment, &'t Value)> {
     if let ValueKind::Table(table) = &parent.kind {
-        return in_table(segment, table);
+        return matches_in_table(segment, table);
     }
     let ValueKind::Array(items) = &parent.kind else { return Vec::new() };
     let is_selected = |(index, item): &(usize, &Value)| match segment.is_index {
@@ -47,11 +47,11 @@ fn in_value<'t>(segment: &Segment, parent: &'t Value) -> Vec<(Segment, &'t Value
         false => matches(&segment.key.name, name_of(item).unwrap_or_default()),
     };
     let selected = items.iter().enumerate().filter(is_selected);
-    selected.map(|(index, item)| (step(segment, index.to_string(), true), item)).collect()
+    selected.map(|(index, item)| (concrete_segment(segment, index.to_string(), true), item)).collect()
 }
 
-fn step(pattern: &Segment, name: String, is_index: bool) -> Segment {
-    Segment { key: Key { name, place: pattern.key.place }, is_index }
+fn concrete_segment(pattern: &PathSegment, name: String, is_index: bool) -> PathSegment {
+    PathSegment { key: Key { name, place: pattern.key.place }, is_index }
 }
 
 /// Whether `name` matches `pattern`, in which each `*` stands for any characters, including none.

@@ -8,7 +8,7 @@ use crate::base::{Ratio, Span};
 /// The 99th percentile of the standard normal distribution. Converts a log-normal's median and p99 into its sigma.
 const NORMAL_P99: f64 = 2.326_347_874_040_840_8;
 /// Nanoseconds per microsecond. Durations computed in floating point are rounded to this resolution.
-const MICRO: u64 = 1_000;
+const NANOS_PER_MICRO: u64 = 1_000;
 
 /// A probability distribution of durations.
 ///
@@ -57,18 +57,18 @@ impl Dist {
         if let Dist::Uniform { low, high } = *self {
             low + draw.span_below(high - low)
         } else {
-            self.sample_of_any(draw)
+            self.sample_general_case(draw)
         }
     }
 
     #[inline(never)]
-    fn sample_of_any(&self, draw: &mut Draw) -> Span {
+    fn sample_general_case(&self, draw: &mut Draw) -> Span {
         match *self {
             Dist::Fixed(span) => span,
             Dist::Uniform { low, high } => low + draw.span_below(high - low),
-            Dist::Exponential { base, mean } => base + times(mean, draw.exponential()),
-            Dist::LogNormal { median, p99 } => log_normal(median, p99, draw.normal()),
-            Dist::Weibull { scale, shape_milli } => weibull(scale, shape_milli, draw.exponential()),
+            Dist::Exponential { base, mean } => base + scale_duration(mean, draw.exponential()),
+            Dist::LogNormal { median, p99 } => log_normal_value(median, p99, draw.normal()),
+            Dist::Weibull { scale, shape_milli } => weibull_value(scale, shape_milli, draw.exponential()),
         }
     }
 
@@ -80,10 +80,10 @@ impl Dist {
         let below = p.as_f64();
         match *self {
             Dist::Fixed(span) => span,
-            Dist::Uniform { low, high } => low + parts_of(high - low, p),
-            Dist::Exponential { base, mean } => base + times(mean, -libm::log1p(-below)),
-            Dist::LogNormal { median, p99 } => log_normal(median, p99, normal::quantile(below)),
-            Dist::Weibull { scale, shape_milli } => weibull(scale, shape_milli, -libm::log1p(-below)),
+            Dist::Uniform { low, high } => low + fraction_of(high - low, p),
+            Dist::Exponential { base, mean } => base + scale_duration(mean, -libm::log1p(-below)),
+            Dist::LogNormal { median, p99 } => log_normal_value(median, p99, normal::quantile(below)),
+            Dist::Weibull { scale, shape_milli } => weibull_value(scale, shape_milli, -libm::log1p(-below)),
         }
     }
 
@@ -99,11 +99,11 @@ impl Dist {
             Dist::Uniform { low, high } => low + (high - low) / 2,
             Dist::Exponential { base, mean } => base + mean,
             Dist::LogNormal { median, p99 } => {
-                let sigma = sigma(median, p99);
-                times(median, libm::exp(sigma * sigma / 2.0))
+                let sigma = log_normal_sigma(median, p99);
+                scale_duration(median, libm::exp(sigma * sigma / 2.0))
             }
             Dist::Weibull { scale, shape_milli } => {
-                times(scale, libm::exp(libm::lgamma(1.0 + 1.0 / shape(shape_milli))))
+                scale_duration(scale, libm::exp(libm::lgamma(1.0 + 1.0 / weibull_shape(shape_milli))))
             }
         }
     }
@@ -123,22 +123,22 @@ impl Dist {
 /// A `Dist` with precomputed parameters for fast repeated sampling. Its samples are bit-identical to those of the
 /// `Dist`.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Prepared {
+pub(crate) struct PreparedDist {
     dist: Dist,
     sigma: f64,
 }
 
-impl From<Dist> for Prepared {
-    fn from(dist: Dist) -> Prepared {
+impl From<Dist> for PreparedDist {
+    fn from(dist: Dist) -> PreparedDist {
         let sigma = match dist {
-            Dist::LogNormal { median, p99 } => sigma(median, p99),
+            Dist::LogNormal { median, p99 } => log_normal_sigma(median, p99),
             Dist::Fixed(_) | Dist::Uniform { .. } | Dist::Exponential { .. } | Dist::Weibull { .. } => 0.0,
         };
-        Prepared { dist, sigma }
+        PreparedDist { dist, sigma }
     }
 }
 
-impl Prepared {
+impl PreparedDist {
     /// Samples a duration from the distribution.
     #[inline]
     pub(crate) fn sample(&self, draw: &mut Draw) -> Span {
@@ -174,24 +174,26 @@ impl Prepared {
 /// falls back to `libm` if any result is out of its range or close to a rounding boundary.
 #[inline]
 fn times_exp<const N: usize>(span: Span, powers: [f64; N]) -> [Span; N] {
-    /// Largest result, in microseconds, for which the error of [`rough_exp`] stays below a tenth of `MARGIN`.
-    const LONGEST: f64 = 1e6;
-    const MARGIN: f64 = 1e-3;
+    /// Largest result, in microseconds, for which the error of [`approx_exp`] stays below a tenth of `ROUNDING_MARGIN`.
+    const MAX_APPROX_MICROS: f64 = 1e6;
+    const ROUNDING_MARGIN: f64 = 1e-3;
     /// Adding 2^52 rounds a float to an integer, which can then be read from the low bits of the sum.
-    const WHOLE: f64 = (1_u64 << 52) as f64;
+    const ROUNDING_BIAS: f64 = (1_u64 << 52) as f64;
     let (mut spans, mut sure) = ([Span::ZERO; N], true);
     for (value, power) in spans.iter_mut().zip(powers) {
-        let micros = span.as_nanos() as f64 * 1e-3 * rough_exp(power);
-        sure &= (power.abs() <= 4.0) & (micros < LONGEST) & ((micros - (micros + WHOLE - WHOLE)).abs() < 0.5 - MARGIN);
-        *value = Span::nanos(u64::from((micros + WHOLE).to_bits() as u32) * MICRO);
+        let micros = span.as_nanos() as f64 * 1e-3 * approx_exp(power);
+        sure &= (power.abs() <= 4.0)
+            & (micros < MAX_APPROX_MICROS)
+            & ((micros - (micros + ROUNDING_BIAS - ROUNDING_BIAS)).abs() < 0.5 - ROUNDING_MARGIN);
+        *value = Span::nanos(u64::from((micros + ROUNDING_BIAS).to_bits() as u32) * NANOS_PER_MICRO);
     }
-    if sure { spans } else { powers.map(|power| times(span, libm::exp(power))) }
+    if sure { spans } else { powers.map(|power| scale_duration(span, libm::exp(power))) }
 }
 
 /// Approximates `exp(power)` to ten digits for `power` between -4 and 4, without branches or divisions. Evaluates the
 /// Taylor series at `power / 16` and squares the result four times.
 #[inline]
-fn rough_exp(power: f64) -> f64 {
+fn approx_exp(power: f64) -> f64 {
     let x = power / 16.0;
     let (x2, x4) = (x * x, x * x * (x * x));
     let low = (1.0 + x) + x2 * (1.0 / 2.0 + x * (1.0 / 6.0));
@@ -201,28 +203,28 @@ fn rough_exp(power: f64) -> f64 {
 }
 
 /// Returns the fraction `share` of `span`, rounded down to the nanosecond.
-fn parts_of(span: Span, share: Ratio) -> Span {
+fn fraction_of(span: Span, share: Ratio) -> Span {
     let scaled = u128::from(span.as_nanos()) * u128::from(share.ppm()) / u128::from(Ratio::ONE.ppm());
     Span::nanos(u64::try_from(scaled).unwrap_or(u64::MAX))
 }
 
 /// Returns `span * factor`, rounded to the microsecond.
-fn times(span: Span, factor: f64) -> Span {
-    let micros = libm::round(span.as_nanos() as f64 / MICRO as f64 * factor);
+fn scale_duration(span: Span, factor: f64) -> Span {
+    let micros = libm::round(span.as_nanos() as f64 / NANOS_PER_MICRO as f64 * factor);
     // Both the cast and the multiplication saturate, so an overflow yields `Span::FOREVER`.
-    Span::nanos((micros as u64).saturating_mul(MICRO))
+    Span::nanos((micros as u64).saturating_mul(NANOS_PER_MICRO))
 }
 
 /// Returns the log-normal value whose logarithm is `sigmas` standard deviations above the logarithm of the median.
-fn log_normal(median: Span, p99: Span, sigmas: f64) -> Span {
+fn log_normal_value(median: Span, p99: Span, sigmas: f64) -> Span {
     if p99 <= median || median.is_zero() {
         return median;
     }
-    times_exp(median, [sigma(median, p99) * sigmas])[0]
+    times_exp(median, [log_normal_sigma(median, p99) * sigmas])[0]
 }
 
 /// Returns the standard deviation of the logarithm for a log-normal distribution with this median and p99.
-fn sigma(median: Span, p99: Span) -> f64 {
+fn log_normal_sigma(median: Span, p99: Span) -> f64 {
     if p99 <= median || median.is_zero() {
         return 0.0;
     }
@@ -230,15 +232,15 @@ fn sigma(median: Span, p99: Span) -> f64 {
 }
 
 /// Returns the value at which a Weibull distribution's cumulative hazard function equals `hazard`.
-fn weibull(scale: Span, shape_milli: u32, hazard: f64) -> Span {
+fn weibull_value(scale: Span, shape_milli: u32, hazard: f64) -> Span {
     match shape_milli {
-        1000 => times(scale, hazard),
+        1000 => scale_duration(scale, hazard),
         _ if scale.is_zero() => scale,
-        _ => times(scale, libm::pow(hazard, 1.0 / shape(shape_milli))),
+        _ => scale_duration(scale, libm::pow(hazard, 1.0 / weibull_shape(shape_milli))),
     }
 }
 
-fn shape(shape_milli: u32) -> f64 {
+fn weibull_shape(shape_milli: u32) -> f64 {
     f64::from(shape_milli.max(1)) / 1e3
 }
 
@@ -279,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn samples_are_the_same_for_ever() {
+    fn samples_match_pinned_values() {
         let micros = |dist| samples(dist, 4).iter().map(|span| span.as_nanos()).collect::<Vec<_>>();
         assert_eq!(micros(Dist::Fixed(Span::secs(40))), [40_000_000_000; 4]);
         assert_eq!(micros(UNIFORM), [1_008_595_376, 2_358_283_731, 1_182_501_611, 1_735_519_449]);
@@ -303,11 +305,11 @@ mod tests {
     }
 
     #[test]
-    fn what_is_prepared_has_the_same_values() {
+    fn a_prepared_distribution_gives_identical_samples() {
         let same = Dist::LogNormal { median: Span::secs(2), p99: Span::secs(2) };
         for dist in [UNIFORM, EXPONENTIAL, LOG_NORMAL, WEIBULL, same] {
             let draws = Draws::new(1, 1);
-            let prepared = Prepared::from(dist);
+            let prepared = PreparedDist::from(dist);
             let differs = |i: &u64| {
                 let mut draw = draws.at(0, Name(0), *i);
                 prepared.sample(&mut draw.clone()) != dist.sample(&mut draw)
@@ -317,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn the_mean_is_what_samples_average_to() {
+    fn the_sample_average_matches_the_mean() {
         const COUNT: u64 = 100_000;
         for dist in [UNIFORM, EXPONENTIAL, LOG_NORMAL, WEIBULL] {
             let samples: Vec<f64> = samples(dist, COUNT).iter().map(|span| span.as_secs_f64()).collect();
@@ -329,7 +331,7 @@ mod tests {
     }
 
     #[test]
-    fn the_quantiles_it_was_made_from_come_back() {
+    fn a_distribution_reproduces_the_quantiles_that_define_it() {
         assert_eq!(LOG_NORMAL.median(), Span::secs(30));
         assert_eq!(LOG_NORMAL.quantile(Ratio::from_ppm(990_000)), Span::secs(60));
         assert_eq!(EXPONENTIAL.median(), Span::secs(1) + Span::micros(1_386_294));
@@ -350,7 +352,7 @@ mod tests {
     }
 
     #[test]
-    fn hopeless_parameters_saturate_and_do_not_fail() {
+    fn extreme_parameters_saturate_without_panicking() {
         let odd = [
             Dist::Uniform { low: Span::secs(3), high: Span::secs(1) },
             Dist::Uniform { low: Span::ZERO, high: Span::FOREVER },
@@ -370,7 +372,7 @@ mod tests {
     }
 
     #[test]
-    fn a_distribution_prints_as_a_scenario_writes_it() {
+    fn a_distribution_prints_in_scenario_syntax() {
         assert_eq!(Dist::Fixed(Span::secs(40)).to_string(), "\"40s\"");
         assert_eq!(UNIFORM.to_string(), "{ uniform = [\"1s\", \"3s\"] }");
         assert_eq!(EXPONENTIAL.to_string(), "{ exponential = { base = \"1s\", mean = \"2s\" } }");
@@ -379,26 +381,26 @@ mod tests {
     }
 
     #[test]
-    fn a_rough_power_gives_the_microsecond_of_the_exact_one() {
+    fn approximate_exp_rounds_to_the_same_microsecond_as_exact_exp() {
         for step in -50_000..=50_000 {
             let power = f64::from(step) / 1e4;
             let exact = libm::exp(power);
-            assert!(power.abs() > 4.0 || (rough_exp(power) / exact - 1.0).abs() < 1e-10, "{power}");
+            assert!(power.abs() > 4.0 || (approx_exp(power) / exact - 1.0).abs() < 1e-10, "{power}");
             for span in [Span::nanos(1_500), Span::millis(3), Span::secs(40), Span::FOREVER] {
-                assert_eq!(times_exp(span, [power]), [times(span, exact)], "{span} {power}");
+                assert_eq!(times_exp(span, [power]), [scale_duration(span, exact)], "{span} {power}");
             }
         }
     }
 
     #[test]
-    fn values_side_by_side_are_those_drawn_one_by_one() {
+    fn batched_samples_equal_individual_samples() {
         let draws = crate::engine::Draws::new(7, 1);
         let (low, high) = (Span::millis(2), Span::millis(90));
         for dist in [Dist::LogNormal { median: low, p99: high }, Dist::Uniform { low, high }] {
             for first in (0..8_000).step_by(8) {
                 let draw = |place: usize| draws.at(0, crate::base::Name(1), first + place as u64);
                 let single: [Span; 8] = std::array::from_fn(|place| dist.sample(&mut draw(place)));
-                assert_eq!(Prepared::from(dist).samples(draw), single);
+                assert_eq!(PreparedDist::from(dist).samples(draw), single);
             }
         }
     }

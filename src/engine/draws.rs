@@ -14,9 +14,9 @@ use super::philox;
 use crate::base::{Name, Ratio, Span, name::mix};
 
 /// Domain separator that keeps these keys distinct from any other use of ChaCha8 with the same seed.
-const DOMAIN: &[u8; 24] = b"rollproof draws, keys v1";
+const DOMAIN_SEPARATOR: &[u8; 24] = b"rollproof draws, keys v1";
 /// The SplitMix64 increment: the fractional part of the golden ratio, in 64 bits.
-const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;
+const GOLDEN_GAMMA: u64 = 0x9e37_79b9_7f4a_7c15;
 /// Size of a key in 32-bit words, the unit of ChaCha's stream position.
 const WORDS_PER_KEY: u128 = 4;
 
@@ -79,13 +79,13 @@ impl Draws {
     pub fn at(&self, purpose: u16, name: Name, ordinal: u64) -> Draw {
         let key = match self.keys.get(usize::from(purpose)) {
             Some(&key) => key,
-            None => self.key_beyond(purpose),
+            None => self.derive_uncached_key(purpose),
         };
         Draw { key: Some(key[0]), block: [name.0, ordinal ^ key[1]], count: 0 }
     }
 
     #[cold]
-    fn key_beyond(&self, purpose: u16) -> Key {
+    fn derive_uncached_key(&self, purpose: u16) -> Key {
         let mut stream = key_stream(self.seed);
         stream.set_word_pos(u128::from(purpose) * WORDS_PER_KEY);
         next_key(&mut stream)
@@ -95,7 +95,7 @@ impl Draws {
 fn key_stream(seed: u64) -> ChaCha8Rng {
     let mut input = [0; 32];
     input[..8].copy_from_slice(&seed.to_le_bytes());
-    input[8..].copy_from_slice(DOMAIN);
+    input[8..].copy_from_slice(DOMAIN_SEPARATOR);
     ChaCha8Rng::from_seed(input)
 }
 
@@ -111,7 +111,7 @@ impl Draw {
         self.count += 1;
         match count {
             0 => self.first(),
-            _ => mix(self.block[1].wrapping_add(count.wrapping_mul(GOLDEN))),
+            _ => mix(self.block[1].wrapping_add(count.wrapping_mul(GOLDEN_GAMMA))),
         }
     }
 
@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn values_are_the_same_for_ever() {
+    fn random_values_match_pinned_values() {
         let mut draw = Draws::new(7, 8).at(3, Name::new("web").part(2), 5);
         let values: [u64; 4] = std::array::from_fn(|_| draw.bits());
         assert_eq!(
@@ -234,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_depends_neither_on_how_many_there_are_nor_on_the_order_of_asking() {
+    fn a_key_is_independent_of_key_count_and_request_order() {
         let (few, many) = (Draws::new(9, 3), Draws::new(9, 200));
         for purpose in [2, 199, 0, 77, 3] {
             let [mut one, mut other] = [&few, &many].map(|draws| draws.at(purpose, Name(1), 2));
@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn below_is_unbiased_and_in_range() {
+    fn bounded_integers_are_unbiased_and_in_range() {
         // With `n` at three quarters of the 64-bit range, every third value would be twice as likely without rejection.
         let n = 3 << 62;
         let draws = Draws::new(1, 1);
@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn chances_of_nothing_and_of_everything_are_certain() {
+    fn probability_zero_never_occurs_and_probability_one_always_does() {
         let mut draw = Draws::new(1, 1).at(0, Name(0), 0);
         assert!((0..1000).all(|_| !draw.chance(Ratio::ZERO) && draw.chance(Ratio::ONE)));
         let hits = (0..10_000).filter(|_| draw.chance(Ratio::from_ppm(250_000))).count();
@@ -269,7 +269,7 @@ mod tests {
     }
 
     #[test]
-    fn floats_stay_within_their_ends() {
+    fn random_floats_stay_within_their_bounds() {
         let mut highest = Draw { key: None, block: [u64::MAX, 0], count: 0 };
         let mut lowest = Draw { key: None, block: [0, 0], count: 0 };
         let (mut highest_open, mut lowest_open) = (highest, lowest);
@@ -282,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn normal_and_exponential_values_have_their_moments() {
+    fn normal_and_exponential_samples_have_the_expected_moments() {
         const COUNT: u64 = 100_000;
         let draws = Draws::new(5, 2);
         let moments = |f: &dyn Fn(u64) -> f64| {
@@ -312,7 +312,7 @@ mod independence {
     use super::*;
 
     /// Returns the chi-square statistic of `cells` against a uniform distribution, as a z-score.
-    fn chi_square(cells: &[u64]) -> f64 {
+    fn chi_square_z_score(cells: &[u64]) -> f64 {
         let expected = cells.iter().sum::<u64>() as f64 / cells.len() as f64;
         let sum: f64 = cells.iter().map(|&n| (n as f64 - expected) * (n as f64 - expected) / expected).sum();
         let freedom = cells.len() as f64 - 1.0;
@@ -320,13 +320,13 @@ mod independence {
     }
 
     /// Asserts that `values` are statistically indistinguishable from independent, uniformly distributed 64-bit words.
-    fn examine(what: &str, values: &[u64]) {
+    fn assert_independent_uniform(what: &str, values: &[u64]) {
         let count = values.len() as f64;
         let mut worst: Vec<(String, f64)> = Vec::new();
         for shift in (0..64).step_by(8) {
             let mut cells = [0; 256];
             values.iter().for_each(|value| cells[(value >> shift) as usize % 256] += 1);
-            worst.push((format!("byte at bit {shift}"), chi_square(&cells)));
+            worst.push((format!("byte at bit {shift}"), chi_square_z_score(&cells)));
         }
         for shift in [0, 20, 60] {
             for lag in [1, 2, 16] {
@@ -334,12 +334,12 @@ mod independence {
                 for (one, other) in values.iter().zip(&values[lag..]) {
                     pairs[((one >> shift) % 16 * 16 + (other >> shift) % 16) as usize] += 1;
                 }
-                worst.push((format!("pairs at bit {shift}, lag {lag}"), chi_square(&pairs)));
+                worst.push((format!("pairs at bit {shift}, lag {lag}"), chi_square_z_score(&pairs)));
             }
         }
         let mut lattice = [0; 512];
         values.windows(3).for_each(|w| lattice[((w[0] >> 61) * 64 + (w[1] >> 61) * 8 + (w[2] >> 61)) as usize] += 1);
-        worst.push(("lattice of triples".to_owned(), chi_square(&lattice)));
+        worst.push(("lattice of triples".to_owned(), chi_square_z_score(&lattice)));
         let centred = |value: u64| (value >> 11) as f64 / (1_u64 << 53) as f64 - 0.5;
         for lag in [1, 2, 3, 7, 64] {
             let sum: f64 = values.iter().zip(&values[lag..]).map(|(a, b)| centred(*a) * centred(*b)).sum();
@@ -355,7 +355,7 @@ mod independence {
     }
 
     /// Runs the independence tests on `count` consecutive values of each key component, and on their combinations.
-    fn examine_all(count: u64) {
+    fn assert_all_keys_independent(count: u64) {
         let draws = Draws::new(1, 16);
         let purposes = Draws::new(3, 1 << 16);
         let mut long = draws.at(7, Name(7), 7);
@@ -368,45 +368,45 @@ mod independence {
             ("counts", (0..count).map(|_| long.bits()).collect()),
         ];
         for (axis, values) in &axes {
-            examine(axis, values);
+            assert_independent_uniform(axis, values);
             let differences: Vec<u64> = values.windows(2).step_by(2).map(|w| w[1].wrapping_sub(w[0])).collect();
-            examine(&format!("differences of {axis}"), &differences);
+            assert_independent_uniform(&format!("differences of {axis}"), &differences);
             let flips: Vec<u64> = values.windows(2).step_by(2).map(|w| w[1] ^ w[0]).collect();
-            examine(&format!("flips of {axis}"), &flips);
+            assert_independent_uniform(&format!("flips of {axis}"), &flips);
         }
         for (one, (axis, values)) in axes.iter().enumerate() {
             for (other, others) in &axes[..one] {
                 let mixed: Vec<u64> = values.iter().zip(others).flat_map(|(a, b)| [*a, *b]).collect();
-                examine(&format!("{axis} between {other}"), &mixed);
+                assert_independent_uniform(&format!("{axis} between {other}"), &mixed);
             }
         }
         let few: Vec<u64> = (0..count).map(|i| draws.at(i as u16 % 4, Name(i / 4 % 4), i / 16).bits()).collect();
-        examine("a grid of purposes, names, ordinals", &few);
+        assert_independent_uniform("a grid of purposes, names, ordinals", &few);
         let short: Vec<u64> = (0..count / 4)
             .flat_map(|i| {
                 let mut draw = draws.at(1, Name(1), i);
                 [draw.bits(), draw.bits(), draw.bits(), draw.bits()]
             })
             .collect();
-        examine("four counts of each ordinal", &short);
+        assert_independent_uniform("four counts of each ordinal", &short);
     }
 
     #[test]
     fn neighbouring_keys_give_independent_values() {
-        examine_all(1 << 15);
+        assert_all_keys_independent(1 << 15);
     }
 
     #[test]
     #[ignore = "takes ten seconds; run with --ignored"]
-    fn neighbouring_keys_give_independent_values_also_by_the_million() {
-        examine_all(1 << 22);
+    fn neighbouring_keys_stay_independent_over_millions_of_values() {
+        assert_all_keys_independent(1 << 22);
     }
 
     #[test]
     fn each_bit_of_a_key_flips_each_bit_of_the_value_half_the_time() {
         const TRIALS: u64 = 1024;
-        type Value = fn(u64, u64) -> u64;
-        let change: [(&str, Value); 4] = [
+        type KeyedGenerator = fn(u64, u64) -> u64;
+        let change: [(&str, KeyedGenerator); 4] = [
             ("ordinal", |i, flip| Draws::new(1, 1).at(0, Name(3), i ^ flip).bits()),
             ("name", |i, flip| Draws::new(1, 1).at(0, Name(i ^ flip), 3).bits()),
             ("seed", |i, flip| Draws::new(i ^ flip, 1).at(0, Name(3), 3).bits()),

@@ -4,17 +4,17 @@ use super::{Dist, Draw, Draws, philox};
 use crate::base::{Name, Span};
 
 /// Number of values from each sampler that are hashed into the fingerprint.
-const SAMPLES: u64 = 64;
+const SAMPLES_PER_SAMPLER: u64 = 64;
 
 /// Returns a hash of the output of every random sampler.
 ///
 /// Reports and proof certificates include it. Two builds with the same fingerprint generate the same random values from
 /// the same seed.
 pub fn fingerprint() -> [u8; 16] {
-    let draws = Draws::new(0, KINDS.len());
+    let draws = Draws::new(0, SAMPLERS.len());
     let mut state = [0, 0];
-    for (purpose, kind) in (0..).zip(KINDS) {
-        for ordinal in 0..SAMPLES {
+    for (purpose, kind) in (0..).zip(SAMPLERS) {
+        for ordinal in 0..SAMPLES_PER_SAMPLER {
             let value = kind(&mut draws.at(purpose, Name(ordinal), ordinal));
             state = philox::block(value, state);
         }
@@ -26,7 +26,7 @@ pub fn fingerprint() -> [u8; 16] {
 }
 
 /// One call to each sampler, with separate entries for small and large parameters.
-const KINDS: &[fn(&mut Draw) -> u64] = &[
+const SAMPLERS: &[fn(&mut Draw) -> u64] = &[
     |draw| draw.bits() ^ draw.bits().rotate_left(1),
     |draw| draw.below(u64::MAX / 3 * 2),
     |draw| draw.unit().to_bits(),
@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_samplers_are_those_of_version_1() {
+    fn sampler_fingerprint_is_unchanged_since_version_1() {
         // If this value changes, every seed produces different results. Record the change in the changelog.
         assert_eq!(u128::from_le_bytes(fingerprint()), 0x8fba_f894_e78f_3387_a241_ea4d_6830_a1eb);
     }

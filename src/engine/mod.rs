@@ -1,10 +1,10 @@
 //! Discrete-event simulation primitives: the event queue, timers and random sampling. Independent of Kubernetes.
 
-mod counts;
+mod discrete;
 pub mod dist;
 pub mod draws;
 mod fingerprint;
-mod mass;
+mod log_pmf;
 mod normal;
 mod philox;
 pub mod queue;
@@ -13,7 +13,7 @@ pub mod timer;
 pub use dist::Dist;
 pub use draws::{Draw, Draws};
 pub use fingerprint::fingerprint;
-pub use mass::ln_binomial as ln_binomial_mass;
+pub use log_pmf::ln_binomial as ln_binomial_mass;
 pub use normal::quantile as normal_quantile;
 pub use queue::{Popped, Queue};
 pub use timer::{Generation, Timer};

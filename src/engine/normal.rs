@@ -5,32 +5,32 @@
 /// The relative error is about 1e-16. The result is infinite for `p <= 0` and `p >= 1`. M. J. Wichura, "Algorithm AS
 /// 241: The percentage points of the normal distribution", Applied Statistics 37(3), 1988, routine PPND16.
 pub fn quantile(p: f64) -> f64 {
-    if is_in_the_middle(p) { of_the_middle(p) } else { of_a_tail(p) }
+    if is_central(p) { central_quantile(p) } else { tail_quantile(p) }
 }
 
 /// Returns the standard normal quantiles of several probabilities. Applies the central approximation to all of them in
 /// one batch, then recomputes the few that are in a tail.
 pub(super) fn quantiles<const N: usize>(shares: [f64; N]) -> [f64; N] {
     let mut all = shares;
-    all.iter_mut().for_each(|p| *p = of_the_middle(*p));
-    for (value, p) in all.iter_mut().zip(shares).filter(|(_, p)| !is_in_the_middle(*p)) {
-        *value = of_a_tail(p);
+    all.iter_mut().for_each(|p| *p = central_quantile(*p));
+    for (value, p) in all.iter_mut().zip(shares).filter(|(_, p)| !is_central(*p)) {
+        *value = tail_quantile(p);
     }
     all
 }
 
-fn is_in_the_middle(p: f64) -> bool {
+fn is_central(p: f64) -> bool {
     (p - 0.5).abs() <= 0.425
 }
 
 #[inline]
-fn of_the_middle(p: f64) -> f64 {
+fn central_quantile(p: f64) -> f64 {
     let from_middle = p - 0.5;
-    from_middle * ratio(&MIDDLE, 0.425 * 0.425 - from_middle * from_middle)
+    from_middle * evaluate_rational(&CENTRAL_COEFFICIENTS, 0.425 * 0.425 - from_middle * from_middle)
 }
 
 #[inline(never)]
-fn of_a_tail(p: f64) -> f64 {
+fn tail_quantile(p: f64) -> f64 {
     let from_middle = p - 0.5;
     let tail = p.min(1.0 - p);
     if tail <= 0.0 {
@@ -38,23 +38,23 @@ fn of_a_tail(p: f64) -> f64 {
     }
     let depth = libm::sqrt(-libm::log(tail));
     let size = match depth <= 5.0 {
-        true => ratio(&NEAR, depth - 1.6),
-        false => ratio(&FAR, depth - 5.0),
+        true => evaluate_rational(&NEAR_TAIL_COEFFICIENTS, depth - 1.6),
+        false => evaluate_rational(&FAR_TAIL_COEFFICIENTS, depth - 5.0),
     };
     size.copysign(from_middle)
 }
 
 /// A rational function: coefficients of the numerator and denominator, highest power first.
-type Rational = [[f64; 8]; 2];
+type RationalFunction = [[f64; 8]; 2];
 
 #[inline]
-fn ratio([above, below]: &Rational, x: f64) -> f64 {
+fn evaluate_rational([above, below]: &RationalFunction, x: f64) -> f64 {
     let polynomial = |coefficients: &[f64; 8]| coefficients.iter().fold(0.0, |sum, c| sum * x + c);
     polynomial(above) / polynomial(below)
 }
 
 #[rustfmt::skip]
-const MIDDLE: Rational = [
+const CENTRAL_COEFFICIENTS: RationalFunction = [
     [
         2_509.080_928_730_122_7, 33_430.575_583_588_13, 67_265.770_927_008_7, 45_921.953_931_549_87,
         13_731.693_765_509_46, 1_971.590_950_306_551_3, 133.141_667_891_784_38, 3.387_132_872_796_366_5,
@@ -66,7 +66,7 @@ const MIDDLE: Rational = [
 ];
 
 #[rustfmt::skip]
-const NEAR: Rational = [
+const NEAR_TAIL_COEFFICIENTS: RationalFunction = [
     [
         7.745_450_142_783_414e-4, 0.022_723_844_989_269_184, 0.241_780_725_177_450_6, 1.270_458_252_452_368_4,
         3.647_848_324_763_204_5, 5.769_497_221_460_691, 4.630_337_846_156_546, 1.423_437_110_749_683_5,
@@ -78,7 +78,7 @@ const NEAR: Rational = [
 ];
 
 #[rustfmt::skip]
-const FAR: Rational = [
+const FAR_TAIL_COEFFICIENTS: RationalFunction = [
     [
         2.010_334_399_292_288_1e-7, 2.711_555_568_743_487_6e-5, 0.001_242_660_947_388_078_4, 0.026_532_189_526_576_124,
         0.296_560_571_828_504_87, 1.784_826_539_917_291_3, 5.463_784_911_164_114, 6.657_904_643_501_103,
@@ -94,7 +94,7 @@ mod tests {
     use super::*;
 
     /// The standard normal CDF at `x`, computed with the complementary error function.
-    fn probability(x: f64) -> f64 {
+    fn normal_cdf(x: f64) -> f64 {
         libm::erfc(-x / std::f64::consts::SQRT_2) / 2.0
     }
 
@@ -102,19 +102,19 @@ mod tests {
     fn quantiles_invert_the_distribution_function() {
         for exponent in 1..300 {
             let p = libm::exp(-f64::from(exponent) * 2.3);
-            let error = probability(quantile(p)) / p - 1.0;
+            let error = normal_cdf(quantile(p)) / p - 1.0;
             // The CDF amplifies a relative error e in x to a relative error of x * x * e in p.
             assert!(error.abs() < 1e-12, "p = {p:e}: {error:e}");
         }
         for step in 1..1000 {
             let p = f64::from(step) / 1000.0;
-            assert!((probability(quantile(p)) - p).abs() < 4e-16, "p = {p}");
+            assert!((normal_cdf(quantile(p)) - p).abs() < 4e-16, "p = {p}");
             assert!((quantile(p) + quantile(1.0 - p)).abs() < 1e-14, "p = {p}");
         }
     }
 
     #[test]
-    fn known_quantiles_come_out() {
+    fn quantiles_match_known_values() {
         // Test cases from Wichura's paper on algorithm AS 241.
         assert!((quantile(0.25) - -0.674_489_750_196_081_7).abs() < 1e-15);
         assert!((quantile(0.001) - -3.090_232_306_167_814).abs() < 1e-14);

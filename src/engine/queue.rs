@@ -27,17 +27,17 @@ use crate::base::Time;
 /// Bits of the timestamp that each ladder level covers. A level has one bucket for each value of these bits.
 const DIGIT_BITS: u32 = 6;
 /// Number of buckets in each ladder level.
-const DIGITS: usize = 1 << DIGIT_BITS;
+const BUCKETS_PER_LEVEL: usize = 1 << DIGIT_BITS;
 /// Number of ladder levels needed to cover a 64-bit timestamp.
 const LEVELS: usize = 64_usize.div_ceil(DIGIT_BITS as usize);
 /// Largest bucket that is sorted directly. A larger bucket is first redistributed over the lower ladder levels.
-const SORT_AT_MOST: usize = 32;
+const MAX_SORTED_BUCKET: usize = 32;
 /// Above this length, the sorted `bottom` list is split before an entry is inserted into its middle.
-const BOTTOM_AT_MOST: usize = 64;
+const MAX_BOTTOM_LEN: usize = 64;
 /// Maximum number of entries that the fast insertion path shifts, one at a time, for an event that is due soon.
-const NEAR: usize = 8;
+const MAX_FAST_SHIFT: usize = 8;
 /// An emptied bucket is deallocated if its capacity exceeds this many entries.
-const KEEP_CAPACITY: usize = 128;
+const MAX_RETAINED_CAPACITY: usize = 128;
 
 /// A priority queue of events, ordered by time and then by push order.
 ///
@@ -59,22 +59,25 @@ pub struct Queue<E> {
     ladder_first: Option<u64>,
     /// Bit `i` is set if level `i` has entries.
     occupied: u32,
-    levels: [Level<E>; LEVELS],
+    levels: [LadderLevel<E>; LEVELS],
     len: usize,
     next_seq: u64,
 }
 
 /// One level of the ladder queue, with a bucket for each value of a 6-bit timestamp digit. Allocated on first use.
 #[derive(Debug)]
-struct Level<E> {
+struct LadderLevel<E> {
     /// Bit `i` is set if bucket `i` has entries.
     occupied: u64,
     buckets: Vec<Vec<Entry<E>>>,
 }
 
-impl<E: Clone> Clone for Level<E> {
+impl<E: Clone> Clone for LadderLevel<E> {
     fn clone(&self) -> Self {
-        Level { occupied: self.occupied, buckets: if self.occupied == 0 { Vec::new() } else { self.buckets.clone() } }
+        LadderLevel {
+            occupied: self.occupied,
+            buckets: if self.occupied == 0 { Vec::new() } else { self.buckets.clone() },
+        }
     }
 }
 
@@ -107,7 +110,7 @@ impl<E: Copy> Queue<E> {
             now: 0,
             ladder_first: None,
             occupied: 0,
-            levels: std::array::from_fn(|_| Level { occupied: 0, buckets: Vec::new() }),
+            levels: std::array::from_fn(|_| LadderLevel { occupied: 0, buckets: Vec::new() }),
             len: 0,
             next_seq: 0,
         }
@@ -129,7 +132,7 @@ impl<E: Copy> Queue<E> {
         self.len += 1;
         let entry = Entry { time: at.nanos().max(self.now), seq, event };
         if entry.time > self.limit {
-            self.place(entry);
+            self.insert_into_ladder(entry);
         } else {
             self.insert(entry);
         }
@@ -139,7 +142,7 @@ impl<E: Copy> Queue<E> {
     /// Schedules an event as if it had been pushed when the [`pushed`](Queue::pushed) count was `pushed`, so that it
     /// fires before events with the same time that were pushed later. No event earlier than `at` may be pending or be
     /// pushed afterwards.
-    pub(crate) fn push_as_of(&mut self, pushed: u64, at: Time, event: E) {
+    pub(crate) fn push_backdated(&mut self, pushed: u64, at: Time, event: E) {
         debug_assert!(
             self.next_time().is_none_or(|next| next >= at),
             "cannot advance to {at:?} while an earlier event is pending"
@@ -162,7 +165,7 @@ impl<E: Copy> Queue<E> {
             if self.len == 0 {
                 return None;
             }
-            self.refill();
+            self.refill_bottom();
         }
         let entry = self.bottom[self.head];
         self.head += 1;
@@ -181,7 +184,7 @@ impl<E: Copy> Queue<E> {
             return None;
         }
         // Do not refill `bottom` here: until the next pop, the caller may still push an earlier event.
-        let first = self.ladder_first();
+        let first = self.earliest_ladder_time();
         self.ladder_first = Some(first);
         Some(Time::from_nanos(first))
     }
@@ -210,7 +213,7 @@ impl<E: Copy> Queue<E> {
             self.head = 0;
         }
         match self.bottom.last() {
-            Some(last) if last.time > entry.time => self.insert_within(entry),
+            Some(last) if last.time > entry.time => self.insert_near_front(entry),
             _ => {
                 self.reclaim_front();
                 self.bottom.push(entry);
@@ -219,10 +222,10 @@ impl<E: Copy> Queue<E> {
     }
 
     #[inline]
-    fn insert_within(&mut self, entry: Entry<E>) {
-        let near = (self.head + NEAR).min(self.bottom.len() - 1);
+    fn insert_near_front(&mut self, entry: Entry<E>) {
+        let near = (self.head + MAX_FAST_SHIFT).min(self.bottom.len() - 1);
         if self.head == 0 || self.bottom[near].time <= entry.time {
-            return self.insert_far(entry);
+            return self.insert_or_split(entry);
         }
         // Most events are messages that are due before almost all pending events, so shift the few earlier entries into
         // the slot of the last popped one.
@@ -235,11 +238,11 @@ impl<E: Copy> Queue<E> {
         self.bottom[place] = entry;
     }
 
-    fn insert_far(&mut self, entry: Entry<E>) {
-        if self.bottom.len() - self.head > BOTTOM_AT_MOST {
+    fn insert_or_split(&mut self, entry: Entry<E>) {
+        if self.bottom.len() - self.head > MAX_BOTTOM_LEN {
             self.split_bottom(entry.time);
             // The split moved at least the last entry, which is later than the new one, into the ladder.
-            return if entry.time > self.limit { self.place(entry) } else { self.insert_sorted(entry) };
+            return if entry.time > self.limit { self.insert_into_ladder(entry) } else { self.insert_sorted(entry) };
         }
         self.insert_sorted(entry);
     }
@@ -272,7 +275,7 @@ impl<E: Copy> Queue<E> {
     /// entries into the ladder. Entries with equal times stay together.
     fn split_bottom(&mut self, time: u64) {
         let first = self.bottom[self.head].time;
-        let middle = self.bottom[self.head + SORT_AT_MOST].time;
+        let middle = self.bottom[self.head + MAX_SORTED_BUCKET].time;
         self.limit = if middle > first {
             middle - 1
         } else if time < first {
@@ -286,25 +289,25 @@ impl<E: Copy> Queue<E> {
         }
         let keep = self.head + self.bottom[self.head..].partition_point(|entry| entry.time <= self.limit);
         for at in keep..self.bottom.len() {
-            self.place(self.bottom[at]);
+            self.insert_into_ladder(self.bottom[at]);
         }
         self.bottom.truncate(keep);
     }
 
     /// Puts an entry that is later than `limit` into its ladder bucket.
     #[inline]
-    fn place(&mut self, entry: Entry<E>) {
+    fn insert_into_ladder(&mut self, entry: Entry<E>) {
         if let Some(first) = &mut self.ladder_first {
             *first = entry.time.min(*first);
         }
         let highest_bit = 63 - ((entry.time ^ self.base) | 1).leading_zeros();
         let level = highest_bit / DIGIT_BITS;
-        let digit = digit_of(entry.time, level);
+        let digit = bucket_index(entry.time, level);
         self.occupied |= 1 << level;
         let level = &mut self.levels[level as usize];
         level.occupied |= 1 << digit;
         if level.buckets.is_empty() {
-            level.buckets.resize_with(DIGITS, Vec::new);
+            level.buckets.resize_with(BUCKETS_PER_LEVEL, Vec::new);
         }
         level.buckets[digit].push(entry);
     }
@@ -316,10 +319,10 @@ impl<E: Copy> Queue<E> {
     }
 
     /// Returns the time of the earliest entry in the ladder, which must not be empty.
-    fn ladder_first(&self) -> u64 {
+    fn earliest_ladder_time(&self) -> u64 {
         let (level, digit) = self.first_bucket();
         let bucket = &self.levels[level as usize].buckets[digit];
-        self.ladder_first.unwrap_or_else(|| earliest(bucket))
+        self.ladder_first.unwrap_or_else(|| earliest_time(bucket))
     }
 
     /// Removes and returns a bucket's entries, and updates the occupancy bit masks.
@@ -332,9 +335,9 @@ impl<E: Copy> Queue<E> {
         mem::take(&mut rung.buckets[digit])
     }
 
-    /// Puts an emptied bucket's allocation back for reuse, unless its capacity exceeds `KEEP_CAPACITY`.
-    fn give_back(&mut self, level: u32, digit: usize, mut bucket: Vec<Entry<E>>) {
-        if bucket.capacity() <= KEEP_CAPACITY {
+    /// Puts an emptied bucket's allocation back for reuse, unless its capacity exceeds `MAX_RETAINED_CAPACITY`.
+    fn recycle_bucket(&mut self, level: u32, digit: usize, mut bucket: Vec<Entry<E>>) {
+        if bucket.capacity() <= MAX_RETAINED_CAPACITY {
             bucket.clear();
             self.levels[level as usize].buckets[digit] = bucket;
         }
@@ -342,31 +345,31 @@ impl<E: Copy> Queue<E> {
 
     /// Refills the empty `bottom` list from the earliest bucket of the ladder, which must not be empty.
     #[inline(never)]
-    fn refill(&mut self) {
+    fn refill_bottom(&mut self) {
         self.head = 0;
         self.bottom.clear();
-        if self.bottom.capacity() > KEEP_CAPACITY {
+        if self.bottom.capacity() > MAX_RETAINED_CAPACITY {
             self.bottom = Vec::new();
         }
         loop {
             let (level, digit) = self.first_bucket();
             let bucket = self.take_bucket(level, digit);
             // All entries of a level-0 bucket have the same time and are already in push order.
-            if level > 0 && bucket.len() > SORT_AT_MOST {
-                self.spread(level, digit, bucket);
+            if level > 0 && bucket.len() > MAX_SORTED_BUCKET {
+                self.redistribute_bucket(level, digit, bucket);
                 continue;
             }
             self.limit = match self.occupied {
                 0 => u64::MAX,
                 _ => bucket[0].time | ((1 << (level * DIGIT_BITS)) - 1),
             };
-            if bucket.len() <= SORT_AT_MOST {
+            if bucket.len() <= MAX_SORTED_BUCKET {
                 self.bottom.extend_from_slice(&bucket);
-                self.bottom.sort_unstable_by_key(Entry::key);
-                self.give_back(level, digit, bucket);
+                self.bottom.sort_unstable_by_key(Entry::sort_key);
+                self.recycle_bucket(level, digit, bucket);
             } else {
                 let emptied = mem::replace(&mut self.bottom, bucket);
-                self.give_back(level, digit, emptied);
+                self.recycle_bucket(level, digit, emptied);
             }
             self.base = self.bottom[0].time;
             self.ladder_first = None;
@@ -375,28 +378,28 @@ impl<E: Copy> Queue<E> {
     }
 
     /// Redistributes a large bucket's entries over the lower ladder levels, which must all be empty.
-    fn spread(&mut self, level: u32, digit: usize, bucket: Vec<Entry<E>>) {
-        self.base = self.ladder_first.take().unwrap_or_else(|| earliest(&bucket));
+    fn redistribute_bucket(&mut self, level: u32, digit: usize, bucket: Vec<Entry<E>>) {
+        self.base = self.ladder_first.take().unwrap_or_else(|| earliest_time(&bucket));
         for &entry in &bucket {
-            self.place(entry);
+            self.insert_into_ladder(entry);
         }
-        self.give_back(level, digit, bucket);
+        self.recycle_bucket(level, digit, bucket);
     }
 }
 
 impl<E> Entry<E> {
     /// Packs the time and sequence number into one sort key.
-    fn key(&self) -> u128 {
+    fn sort_key(&self) -> u128 {
         (u128::from(self.time) << 64) | u128::from(self.seq)
     }
 }
 
 /// Returns the 6-bit digit of `time` that selects its bucket at `level`.
-fn digit_of(time: u64, level: u32) -> usize {
-    (time >> (level * DIGIT_BITS)) as usize % DIGITS
+fn bucket_index(time: u64, level: u32) -> usize {
+    (time >> (level * DIGIT_BITS)) as usize % BUCKETS_PER_LEVEL
 }
 
-fn earliest<E>(bucket: &[Entry<E>]) -> u64 {
+fn earliest_time<E>(bucket: &[Entry<E>]) -> u64 {
     bucket.iter().map(|entry| entry.time).min().unwrap_or(u64::MAX)
 }
 
@@ -416,12 +419,12 @@ mod tests {
 
     /// A simple `BTreeMap` implementation of the event queue, to compare the real one against.
     #[derive(Clone, Default)]
-    struct Reference {
+    struct ReferenceQueue {
         pending: BTreeMap<(u64, u64), u32>,
         pushed: u64,
     }
 
-    impl Reference {
+    impl ReferenceQueue {
         fn push(&mut self, at: u64, event: u32) -> u64 {
             self.pending.insert((at, self.pushed), event);
             self.pushed += 1;
@@ -434,7 +437,7 @@ mod tests {
     }
 
     #[derive(Clone, Debug)]
-    enum Step {
+    enum Operation {
         /// Pushes `.0` events, all due `.1` nanoseconds after the last popped event.
         Push(u32, u64),
         /// Pushes `.0` events at pseudo-random times within the next `.1` nanoseconds.
@@ -443,7 +446,7 @@ mod tests {
         Look,
     }
 
-    fn step() -> impl Strategy<Value = Step> {
+    fn any_operation() -> impl Strategy<Value = Operation> {
         let distance = prop_oneof![
             3 => 0_u64..4,
             3 => 0_u64..5_000,
@@ -452,25 +455,25 @@ mod tests {
             1 => Just(u64::MAX),
         ];
         prop_oneof![
-            4 => (1_u32..4, distance.clone()).prop_map(|(n, d)| Step::Push(n, d)),
-            1 => (30_u32..200, distance.clone()).prop_map(|(n, d)| Step::Push(n, d)),
-            2 => (1_u32..150, distance).prop_map(|(n, d)| Step::Scatter(n, d)),
-            4 => (1_u32..6).prop_map(Step::Pop),
-            1 => (30_u32..300).prop_map(Step::Pop),
-            2 => Just(Step::Look),
+            4 => (1_u32..4, distance.clone()).prop_map(|(n, d)| Operation::Push(n, d)),
+            1 => (30_u32..200, distance.clone()).prop_map(|(n, d)| Operation::Push(n, d)),
+            2 => (1_u32..150, distance).prop_map(|(n, d)| Operation::Scatter(n, d)),
+            4 => (1_u32..6).prop_map(Operation::Pop),
+            1 => (30_u32..300).prop_map(Operation::Pop),
+            2 => Just(Operation::Look),
         ]
     }
 
-    struct Pair {
+    struct QueueAndReference {
         queue: Queue<u32>,
-        reference: Reference,
+        reference: ReferenceQueue,
         now: u64,
         luck: u64,
     }
 
-    impl Pair {
-        fn new() -> Pair {
-            Pair { queue: Queue::new(), reference: Reference::default(), now: 0, luck: 1 }
+    impl QueueAndReference {
+        fn new() -> QueueAndReference {
+            QueueAndReference { queue: Queue::new(), reference: ReferenceQueue::default(), now: 0, luck: 1 }
         }
         fn push(&mut self, distance: u64) {
             let (at, event) = (self.now.saturating_add(distance), self.reference.pushed as u32);
@@ -482,15 +485,15 @@ mod tests {
             assert_eq!(popped, self.reference.pop());
             self.now = popped.map_or(self.now, |popped| popped.at.nanos());
         }
-        fn apply(&mut self, step: &Step) {
+        fn apply(&mut self, step: &Operation) {
             match *step {
-                Step::Push(count, distance) => (0..count).for_each(|_| self.push(distance)),
-                Step::Scatter(count, distance) => (0..count).for_each(|_| {
+                Operation::Push(count, distance) => (0..count).for_each(|_| self.push(distance)),
+                Operation::Scatter(count, distance) => (0..count).for_each(|_| {
                     self.luck = self.luck.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
                     self.push(((u128::from(self.luck) * u128::from(distance)) >> 64) as u64);
                 }),
-                Step::Pop(count) => (0..count).for_each(|_| self.pop()),
-                Step::Look => {
+                Operation::Pop(count) => (0..count).for_each(|_| self.pop()),
+                Operation::Look => {
                     let first = self.reference.pending.first_key_value().map(|((at, _), _)| Time::from_nanos(*at));
                     assert_eq!(self.queue.next_time(), first);
                 }
@@ -509,21 +512,21 @@ mod tests {
 
     proptest! {
         #[test]
-        fn events_leave_in_order_of_time_then_arrival(steps in prop::collection::vec(step(), 1..120)) {
-            let mut pair = Pair::new();
+        fn events_leave_in_order_of_time_then_arrival(steps in prop::collection::vec(any_operation(), 1..120)) {
+            let mut pair = QueueAndReference::new();
             steps.iter().for_each(|step| pair.apply(step));
             pair.drain();
         }
 
         #[test]
-        fn a_clone_goes_its_own_way(
-            before in prop::collection::vec(step(), 1..60),
-            one in prop::collection::vec(step(), 1..30),
-            other in prop::collection::vec(step(), 1..30),
+        fn a_clone_is_independent_of_the_original(
+            before in prop::collection::vec(any_operation(), 1..60),
+            one in prop::collection::vec(any_operation(), 1..30),
+            other in prop::collection::vec(any_operation(), 1..30),
         ) {
-            let mut pair = Pair::new();
+            let mut pair = QueueAndReference::new();
             before.iter().for_each(|step| pair.apply(step));
-            let mut fork = Pair { queue: pair.queue.clone(), reference: pair.reference.clone(), ..pair };
+            let mut fork = QueueAndReference { queue: pair.queue.clone(), reference: pair.reference.clone(), ..pair };
             one.iter().for_each(|step| pair.apply(step));
             other.iter().for_each(|step| fork.apply(step));
             pair.drain();
@@ -532,8 +535,8 @@ mod tests {
     }
 
     #[test]
-    fn thousands_of_ties_leave_in_order_of_arrival() {
-        let mut pair = Pair::new();
+    fn thousands_of_simultaneous_events_pop_in_insertion_order() {
+        let mut pair = QueueAndReference::new();
         for group in [7_u64, 3, 7, 1_000_000_007, 3, 0] {
             (0..3_000).for_each(|_| pair.push(group));
         }
@@ -543,34 +546,34 @@ mod tests {
     }
 
     #[test]
-    fn an_event_may_come_before_a_run_of_ties_already_looked_at() {
-        let mut pair = Pair::new();
+    fn an_event_can_be_inserted_before_simultaneous_events_already_peeked() {
+        let mut pair = QueueAndReference::new();
         (0..500).for_each(|_| pair.push(1_000_000));
         for earlier in (0..500).rev() {
-            pair.apply(&Step::Look);
+            pair.apply(&Operation::Look);
             pair.push(earlier);
             let live = pair.queue.bottom.len() - pair.queue.head;
-            assert!(live <= BOTTOM_AT_MOST + 1, "{live} entries in the bottom");
+            assert!(live <= MAX_BOTTOM_LEN + 1, "{live} entries in the bottom");
         }
         pair.drain();
     }
 
     #[test]
-    fn the_bottom_stays_short_when_the_current_window_is_crowded() {
-        let mut pair = Pair::new();
+    fn the_sorted_list_stays_short_when_many_events_are_due_soon() {
+        let mut pair = QueueAndReference::new();
         pair.push(0);
         pair.pop();
         for i in 0..20_000_u64 {
             pair.push(1_000_000 + i.wrapping_mul(0x9e37_79b9_7f4a_7c15) % 1_000_000);
             let live = pair.queue.bottom.len() - pair.queue.head;
-            assert!(live <= BOTTOM_AT_MOST + 1, "{live} entries in the bottom after {i} pushes");
+            assert!(live <= MAX_BOTTOM_LEN + 1, "{live} entries in the bottom after {i} pushes");
         }
         pair.drain();
     }
 
     #[test]
     fn a_small_queue_never_touches_the_ladder() {
-        let mut pair = Pair::new();
+        let mut pair = QueueAndReference::new();
         for i in 0..50_u64 {
             pair.push(i.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 30);
         }
@@ -594,18 +597,18 @@ mod tests {
     }
 
     #[test]
-    fn an_entry_with_a_word_of_event_takes_24_bytes() {
+    fn an_entry_with_a_word_sized_event_takes_24_bytes() {
         assert_eq!(size_of::<Entry<u64>>(), 24);
     }
 
     #[test]
-    fn an_event_that_is_added_late_stands_where_it_would_have() {
+    fn a_backdated_event_pops_as_if_it_had_been_pushed_earlier() {
         let (mut queue, at) = (Queue::new(), Time::from_nanos(5));
         queue.push(at, 'a');
         let pushed = queue.pushed();
         queue.push(Time::from_nanos(6), 'd');
         queue.push(at, 'c');
-        queue.push_as_of(pushed, at, 'b');
+        queue.push_backdated(pushed, at, 'b');
         assert_eq!(std::iter::from_fn(|| queue.pop()).map(|popped| popped.event).collect::<String>(), "abcd");
     }
 }

@@ -45,7 +45,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn arming_again_cancels_the_last_arming() {
+    fn rearming_a_timer_cancels_its_previous_event() {
         let mut timer = Timer::new();
         let first = timer.arm();
         assert!(timer.is_current(first));
@@ -63,7 +63,7 @@ mod tests {
     }
 
     #[test]
-    fn generations_wrap_without_failing() {
+    fn timer_generations_wrap_around_without_panicking() {
         let mut timer = Timer { generation: Generation(u32::MAX) };
         let before = timer.generation;
         let after = timer.arm();

@@ -1,7 +1,7 @@
 //! Faults of the API servers, their load balancer and their network paths.
 
 use super::entry::{FaultEntry, FaultSet, Lasting, Strike};
-use super::process::{SIGNAL, stopped};
+use super::process::{SIGNAL_SETTINGS, stop_process};
 use super::target::{Aim, Victim};
 use crate::base::Span;
 use crate::config::{Entry, Kind, Setting, Values};
@@ -15,7 +15,7 @@ pub(super) static API_SERVER_CRASH: FaultEntry = FaultEntry {
         about: "A kube-apiserver process crashes and is restarted.",
         details: "When kube-apiserver crashes, its connections close, and clients reconnect through the load balancer. \
              The fault ends when the process starts again, as when the kubelet restarts a static pod.",
-        settings: &SIGNAL,
+        settings: &SIGNAL_SETTINGS,
         sources: &["kubernetes staging/src/k8s.io/apiserver/pkg/server/genericapiserver.go"],
     },
     set: FaultSet::Core,
@@ -29,7 +29,7 @@ pub(super) static API_SERVER_CRASH: FaultEntry = FaultEntry {
 };
 
 fn api_server_crash(values: &Values, victim: Victim) -> Option<Strike> {
-    stopped(values, victim, MasterProcess::ApiServer)
+    stop_process(values, victim, MasterProcess::ApiServer)
 }
 
 /// The fault in which an overloaded API server delays every write.

@@ -1,13 +1,13 @@
 //! The catalog of built-in fault kinds.
 
 pub use super::entry::{FaultEntry, FaultSet, Lasting};
-use super::{api, cloud, elected, etcd, kubelet, machine, pods, services, tool};
+use super::{api, cloud, etcd, kubelet, leader_elected, machine, pods, services, tool};
 use crate::config::nearest;
 
 /// The fault kinds most likely to refute a plan. Measured with the default kinds on 17 plans that hold without faults,
 /// mostly from `scenarios/strategies`: these kinds refuted 5 to 20% of their runs, the next 2%, and all others under
 /// 1%.
-pub(crate) static WORST: [&FaultEntry; 7] = [
+pub(crate) static MOST_DAMAGING: [&FaultEntry; 7] = [
     &pods::POD_DELETE,
     &machine::NODE_POWER_OFF,
     &machine::NODE_LINK_CUT,
@@ -31,9 +31,9 @@ pub static CATALOG: &[&FaultEntry] = &[
     &api::API_OVERLOAD,
     &api::LOAD_BALANCER_FLAP,
     &api::LOAD_BALANCER_LAG,
-    &elected::CONTROLLER_MANAGER_CRASH,
-    &elected::SCHEDULER_CRASH,
-    &elected::CLOCK_DRIFT,
+    &leader_elected::CONTROLLER_MANAGER_CRASH,
+    &leader_elected::SCHEDULER_CRASH,
+    &leader_elected::CLOCK_DRIFT,
     &pods::POD_DELETE,
     &pods::POD_CRASH,
     &pods::MEMORY_KILL,
@@ -92,7 +92,7 @@ mod tests {
     use crate::world::ids::{AppId, MasterId, NodeId, PodId, ZoneId};
 
     #[test]
-    fn every_kind_is_sound_and_strikes_only_what_it_is_aimed_at() {
+    fn every_fault_kind_is_valid_and_applies_only_to_its_target_type() {
         for kind in CATALOG {
             assert_eq!(kind.entry.mistakes(), Vec::<String>::new());
             assert!(kind.lasting.is_none_or(|lasting| !lasting.source.is_empty()), "{}", kind.entry.name);
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slip_in_a_name_is_answered_with_the_nearest() {
+    fn a_misspelled_fault_name_gets_the_closest_suggestion() {
         assert_eq!(find("node-poweroff").expect_err("no such name").nearest, Some("node-power-off"));
         for kind in CATALOG {
             assert!(std::ptr::eq(find(kind.entry.name).expect("it is listed"), *kind));

@@ -1,7 +1,7 @@
 //! Faults of etcd members, their data and the network between them.
 
 use super::entry::{FaultEntry, FaultSet, Lasting, Strike};
-use super::process::{SIGNAL, stopped};
+use super::process::{SIGNAL_SETTINGS, stop_process};
 use super::target::{Aim, Victim};
 use crate::base::Span;
 use crate::config::{Entry, Kind, Setting, Values};
@@ -17,7 +17,7 @@ pub(super) static MEMBER_STOP: FaultEntry = FaultEntry {
         details: "An etcd member is stopped with a signal. On SIGTERM, a leader transfers leadership after its client \
              streams have closed, up to 7 s later. On SIGKILL, the other members elect a new leader after the \
              election timeout. The fault ends when the process starts again.",
-        settings: &SIGNAL,
+        settings: &SIGNAL_SETTINGS,
         sources: &["etcd server/embed/etcd.go (Close)", "etcd raft/raft.go"],
     },
     set: FaultSet::Core,
@@ -31,7 +31,7 @@ pub(super) static MEMBER_STOP: FaultEntry = FaultEntry {
 };
 
 fn member_stop(values: &Values, victim: Victim) -> Option<Strike> {
-    stopped(values, victim, MasterProcess::Etcd)
+    stop_process(values, victim, MasterProcess::Etcd)
 }
 
 /// The fault in which a network partition separates one etcd member from all its peers.

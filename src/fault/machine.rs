@@ -90,7 +90,7 @@ static NODE_FLAPPING_SETTINGS: [Setting; 2] = [
     Setting {
         key: "down",
         about: "How long the node's flapping network link stays down in each cycle.",
-        kind: TURN,
+        kind: FLAP_DURATION,
         default: "\"60s\"",
         unit: "",
         source: "rollproof's estimate of how long a flapping link stays down: longer than the node monitor grace \
@@ -99,14 +99,14 @@ static NODE_FLAPPING_SETTINGS: [Setting; 2] = [
     Setting {
         key: "up",
         about: "How long the node's flapping network link stays up in each cycle.",
-        kind: TURN,
+        kind: FLAP_DURATION,
         default: "\"60s\"",
         unit: "",
         source: "rollproof's estimate of how long a flapping link stays up: long enough for the node to become Ready \
                  again",
     },
 ];
-const TURN: Kind = Kind::Duration { min: Span::secs(1), max: Span::mins(60) };
+const FLAP_DURATION: Kind = Kind::Duration { min: Span::secs(1), max: Span::mins(60) };
 
 fn node_flapping(values: &Values, victim: Victim) -> Option<Strike> {
     let Victim::Node(node) = victim else { return None };

@@ -7,10 +7,10 @@
 mod api;
 pub mod catalog;
 mod cloud;
-mod elected;
 pub mod entry;
 mod etcd;
 mod kubelet;
+mod leader_elected;
 mod machine;
 mod pods;
 mod process;

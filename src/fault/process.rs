@@ -6,7 +6,7 @@ use crate::config::{Kind, Setting, Values};
 use crate::world::messages::disturbance::{Disturbance, MasterProcess, Signal};
 
 /// The `signal` setting, which selects SIGKILL or SIGTERM.
-pub(super) static SIGNAL: [Setting; 1] = [Setting {
+pub(super) static SIGNAL_SETTINGS: [Setting; 1] = [Setting {
     key: "signal",
     about: "Signal that stops the process: `term` (SIGTERM, graceful) or `kill` (SIGKILL, immediate).",
     kind: Kind::Choice(&["kill", "term"]),
@@ -16,7 +16,7 @@ pub(super) static SIGNAL: [Setting; 1] = [Setting {
 }];
 
 /// Builds a fault that stops `process` on the victim node with the configured signal, and restarts it on recovery.
-pub(super) fn stopped(values: &Values, victim: Victim, process: MasterProcess) -> Option<Strike> {
+pub(super) fn stop_process(values: &Values, victim: Victim, process: MasterProcess) -> Option<Strike> {
     let Victim::Master(master) = victim else { return None };
     let signal = if values.choice("signal") == "term" { Signal::Term } else { Signal::Kill };
     Some(Strike {

@@ -60,7 +60,7 @@ mod tests {
     use crate::world::ids::NodeId;
 
     #[test]
-    fn a_fault_that_is_never_repaired_has_no_repair() {
+    fn a_permanent_fault_has_no_recovery() {
         let kind = find("node-power-off").expect("a kind");
         let mut fault = FaultSpec {
             kind,

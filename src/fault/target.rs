@@ -117,20 +117,20 @@ pub enum Victim {
 }
 
 /// Target labels that select a control-plane node by its leader role.
-const ROLES: [(&str, Target); 3] = [
+const LEADER_ROLES: [(&str, Target); 3] = [
     ("etcd-leader", Target::EtcdLeader),
     ("kcm-leader", Target::ControllerManagerLeader),
     ("scheduler-leader", Target::SchedulerLeader),
 ];
 
 /// Label prefix that selects the node running a pod, as in `host-of:web-0`.
-const HOST_OF: &str = "host-of:";
+const HOST_OF_PREFIX: &str = "host-of:";
 
 /// The target label of the control plane's node group.
-const MASTERS: &str = "masters";
+const CONTROL_PLANE_LABEL: &str = "masters";
 
 /// Maximum number of valid labels listed in an unknown-target error. All labels are considered for suggestions.
-const LISTED: usize = 6;
+const MAX_LISTED_LABELS: usize = 6;
 
 /// The error for a label that names no valid target for the fault kind.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -149,19 +149,19 @@ impl Target {
     /// Returns an error with a suggestion if no such target has this label.
     pub fn resolve(label: &str, aim: Aim, spec: &Spec) -> Result<Target, UnknownTarget> {
         let found = match aim {
-            Aim::Node | Aim::VolumeHost => master(label, spec)
-                .or_else(|| role(label))
-                .or_else(|| machine(label, spec))
-                .or_else(|| pod(label.strip_prefix(HOST_OF)?, spec).and_then(host_of)),
-            Aim::Master => master(label, spec).or_else(|| role(label)),
-            Aim::Pod => pod(label, spec),
-            Aim::Zone => zone(label, spec),
-            Aim::Group => group(label, spec),
-            Aim::App => app(label, spec),
-            Aim::Webhook => webhook(label, spec),
+            Aim::Node | Aim::VolumeHost => parse_control_plane_node(label, spec)
+                .or_else(|| parse_leader_role(label))
+                .or_else(|| parse_node(label, spec))
+                .or_else(|| parse_pod(label.strip_prefix(HOST_OF_PREFIX)?, spec).and_then(host_of)),
+            Aim::Master => parse_control_plane_node(label, spec).or_else(|| parse_leader_role(label)),
+            Aim::Pod => parse_pod(label, spec),
+            Aim::Zone => parse_zone(label, spec),
+            Aim::Group => parse_node_group(label, spec),
+            Aim::App => parse_workload(label, spec),
+            Aim::Webhook => parse_webhook(label, spec),
             Aim::Api | Aim::Account | Aim::Plan | Aim::Cluster => None,
         };
-        found.ok_or_else(|| unknown(label, aim, spec))
+        found.ok_or_else(|| unknown_target_error(label, aim, spec))
     }
 
     /// Returns every target of type `aim` in the initial cluster. Roles such as `etcd-leader` are not included.
@@ -178,7 +178,7 @@ impl Target {
                 let pools = spec.pools.entries().map(|(pool, _)| Target::Group(Some(pool)));
                 std::iter::once(Target::Group(None)).chain(pools).collect()
             }
-            Aim::Zone => (0..zones(spec)).map(|zone| Target::Zone(ZoneId(zone))).collect(),
+            Aim::Zone => (0..zone_count(spec)).map(|zone| Target::Zone(ZoneId(zone))).collect(),
             Aim::Master => masters.collect(),
             Aim::VolumeHost if !spec.apps.iter().any(|app| app.volume.is_some_and(|volume| !volume.on_node)) => {
                 Vec::new()
@@ -204,15 +204,15 @@ impl Target {
             Target::Master(master) => format!("master-{}", master.0 + 1),
             Target::Machine { pool, slot } => format!("{}-{}", spec.pools[*pool].name, slot + 1),
             Target::Pod { app, ordinal } => format!("{}-{ordinal}", spec.apps[*app].name),
-            Target::EtcdLeader => ROLES[0].0.to_owned(),
-            Target::ControllerManagerLeader => ROLES[1].0.to_owned(),
-            Target::SchedulerLeader => ROLES[2].0.to_owned(),
+            Target::EtcdLeader => LEADER_ROLES[0].0.to_owned(),
+            Target::ControllerManagerLeader => LEADER_ROLES[1].0.to_owned(),
+            Target::SchedulerLeader => LEADER_ROLES[2].0.to_owned(),
             Target::Api | Target::Plan | Target::Account | Target::Cluster => String::new(),
             Target::App(app) => spec.apps[*app].name.clone(),
             Target::Webhook(webhook) => spec.webhooks[*webhook].name.clone(),
-            Target::HostOf { app, ordinal } => format!("{HOST_OF}{}-{ordinal}", spec.apps[*app].name),
+            Target::HostOf { app, ordinal } => format!("{HOST_OF_PREFIX}{}-{ordinal}", spec.apps[*app].name),
             Target::Zone(zone) => format!("zone-{}", zone.0 + 1),
-            Target::Group(pool) => pool.map_or(MASTERS.to_owned(), |pool| spec.pools[pool].name.clone()),
+            Target::Group(pool) => pool.map_or(CONTROL_PLANE_LABEL.to_owned(), |pool| spec.pools[pool].name.clone()),
         }
     }
 }
@@ -233,63 +233,63 @@ impl fmt::Display for Aim {
 }
 
 /// Splits a label such as `workers-2` into `("workers", 2)`. Returns `None` for a non-canonical number such as `02`.
-pub(super) fn numbered(label: &str) -> Option<(&str, u32)> {
+pub(super) fn split_number_suffix(label: &str) -> Option<(&str, u32)> {
     let (stem, digits) = label.rsplit_once('-')?;
     let number: u32 = digits.parse().ok()?;
     (number.to_string() == digits).then_some((stem, number))
 }
 
 /// Converts a one-based number to a zero-based index, or returns `None` if it is not in `1..=count`.
-pub(super) fn place_of(number: u32, count: u32) -> Option<u32> {
+pub(super) fn zero_based_index(number: u32, count: u32) -> Option<u32> {
     number.checked_sub(1).filter(|&slot| slot < count)
 }
 
-fn role(label: &str) -> Option<Target> {
-    ROLES.iter().find(|(name, _)| *name == label).map(|(_, target)| *target)
+fn parse_leader_role(label: &str) -> Option<Target> {
+    LEADER_ROLES.iter().find(|(name, _)| *name == label).map(|(_, target)| *target)
 }
 
-fn master(label: &str, spec: &Spec) -> Option<Target> {
-    let (stem, number) = numbered(label)?;
-    let slot = place_of(number, spec.control_plane.replicas)?;
+fn parse_control_plane_node(label: &str, spec: &Spec) -> Option<Target> {
+    let (stem, number) = split_number_suffix(label)?;
+    let slot = zero_based_index(number, spec.control_plane.replicas)?;
     (stem == "master").then_some(Target::Master(MasterId(slot)))
 }
 
-fn machine(label: &str, spec: &Spec) -> Option<Target> {
-    let (stem, number) = numbered(label)?;
+fn parse_node(label: &str, spec: &Spec) -> Option<Target> {
+    let (stem, number) = split_number_suffix(label)?;
     let (pool, found) = spec.pools.entries().find(|(_, pool)| pool.name == stem)?;
-    Some(Target::Machine { pool, slot: place_of(number, found.count)? })
+    Some(Target::Machine { pool, slot: zero_based_index(number, found.count)? })
 }
 
-fn pod(label: &str, spec: &Spec) -> Option<Target> {
-    let (stem, ordinal) = numbered(label)?;
+fn parse_pod(label: &str, spec: &Spec) -> Option<Target> {
+    let (stem, ordinal) = split_number_suffix(label)?;
     let index = spec.apps.iter().position(|app| app.name == stem)?;
     let app = AppId::from_index(index);
     (ordinal < spec.apps[app].replicas).then_some(Target::Pod { app, ordinal })
 }
 
 /// Returns the number of zones: the most that the control plane or any node pool is spread over.
-fn zones(spec: &Spec) -> u32 {
+fn zone_count(spec: &Spec) -> u32 {
     spec.pools.iter().map(|pool| pool.zones.min(pool.count)).fold(spec.control_plane.zones, u32::max)
 }
 
-fn zone(label: &str, spec: &Spec) -> Option<Target> {
-    let (stem, number) = numbered(label)?;
-    let place = place_of(number, zones(spec))?;
+fn parse_zone(label: &str, spec: &Spec) -> Option<Target> {
+    let (stem, number) = split_number_suffix(label)?;
+    let place = zero_based_index(number, zone_count(spec))?;
     (stem == "zone").then_some(Target::Zone(ZoneId(place)))
 }
 
-fn group(label: &str, spec: &Spec) -> Option<Target> {
-    if label == MASTERS {
+fn parse_node_group(label: &str, spec: &Spec) -> Option<Target> {
+    if label == CONTROL_PLANE_LABEL {
         return Some(Target::Group(None));
     }
     spec.pools.entries().find(|(_, pool)| pool.name == label).map(|(pool, _)| Target::Group(Some(pool)))
 }
 
-fn app(label: &str, spec: &Spec) -> Option<Target> {
+fn parse_workload(label: &str, spec: &Spec) -> Option<Target> {
     spec.apps.entries().find(|(_, app)| app.name == label).map(|(app, _)| Target::App(app))
 }
 
-fn webhook(label: &str, spec: &Spec) -> Option<Target> {
+fn parse_webhook(label: &str, spec: &Spec) -> Option<Target> {
     spec.webhooks.entries().find(|(_, webhook)| webhook.name == label).map(|(webhook, _)| Target::Webhook(webhook))
 }
 
@@ -314,9 +314,9 @@ fn host_of(pod: Target) -> Option<Target> {
 }
 
 /// Returns the valid target labels that have no numeric suffix, such as node pool and workload names.
-fn whole_names(aim: Aim, spec: &Spec) -> Vec<String> {
+fn unnumbered_labels(aim: Aim, spec: &Spec) -> Vec<String> {
     match aim {
-        Aim::Group => spec.pools.iter().map(|pool| pool.name.clone()).chain([MASTERS.to_owned()]).collect(),
+        Aim::Group => spec.pools.iter().map(|pool| pool.name.clone()).chain([CONTROL_PLANE_LABEL.to_owned()]).collect(),
         Aim::App => spec.apps.iter().map(|app| app.name.clone()).collect(),
         Aim::Webhook => spec.webhooks.iter().map(|webhook| webhook.name.clone()).collect(),
         Aim::Node | Aim::VolumeHost | Aim::Master | Aim::Pod | Aim::Zone => Vec::new(),
@@ -324,10 +324,10 @@ fn whole_names(aim: Aim, spec: &Spec) -> Vec<String> {
     }
 }
 
-fn unknown(label: &str, aim: Aim, spec: &Spec) -> UnknownTarget {
+fn unknown_target_error(label: &str, aim: Aim, spec: &Spec) -> UnknownTarget {
     let groups: Vec<(String, u32, u32)> = match aim {
         Aim::Api | Aim::Account | Aim::Group | Aim::Plan | Aim::Cluster | Aim::App | Aim::Webhook => Vec::new(),
-        Aim::Zone => vec![("zone".to_owned(), 1, zones(spec))],
+        Aim::Zone => vec![("zone".to_owned(), 1, zone_count(spec))],
         Aim::Master => vec![("master".to_owned(), 1, spec.control_plane.replicas)],
         Aim::Pod => spec.apps.iter().map(|app| (app.name.clone(), 0, app.replicas)).collect(),
         Aim::Node | Aim::VolumeHost => std::iter::once(("master".to_owned(), 1, spec.control_plane.replicas))
@@ -335,7 +335,7 @@ fn unknown(label: &str, aim: Aim, spec: &Spec) -> UnknownTarget {
             .collect(),
     };
     let what = format!("invalid target `{label}`: this fault takes {aim}");
-    if let Some((stem, number)) = numbered(label)
+    if let Some((stem, number)) = split_number_suffix(label)
         && let Some((stem, first, count)) = groups.iter().find(|(name, _, _)| name == stem)
         && number.wrapping_sub(*first) >= *count
     {
@@ -345,15 +345,15 @@ fn unknown(label: &str, aim: Aim, spec: &Spec) -> UnknownTarget {
         };
         return UnknownTarget { what, help };
     }
-    let roles = ROLES
+    let roles = LEADER_ROLES
         .iter()
         .map(|(name, _)| (*name).to_owned())
         .filter(|_| matches!(aim, Aim::Node | Aim::VolumeHost | Aim::Master));
     let samples = groups.iter().filter(|(_, _, count)| *count > 0).map(|(name, first, _)| format!("{name}-{first}"));
-    let known: Vec<String> = samples.chain(roles).chain(whole_names(aim, spec)).collect();
-    let stem = numbered(label).map_or(label, |(stem, _)| stem);
+    let known: Vec<String> = samples.chain(roles).chain(unnumbered_labels(aim, spec)).collect();
+    let stem = split_number_suffix(label).map_or(label, |(stem, _)| stem);
     let near = nearest(label, known.iter().map(String::as_str)).map(str::to_owned).or_else(|| {
-        let (_, number) = numbered(label)?;
+        let (_, number) = split_number_suffix(label)?;
         nearest(stem, groups.iter().map(|(name, _, _)| name.as_str())).map(|name| format!("{name}-{number}"))
     });
     let help = match near {
@@ -361,7 +361,7 @@ fn unknown(label: &str, aim: Aim, spec: &Spec) -> UnknownTarget {
         None if aim == Aim::Webhook && known.is_empty() => "the scenario defines no webhook".to_owned(),
         None if known.is_empty() => "remove `target`".to_owned(),
         None => {
-            let shown: Vec<String> = known.iter().take(LISTED).map(|name| format!("`{name}`")).collect();
+            let shown: Vec<String> = known.iter().take(MAX_LISTED_LABELS).map(|name| format!("`{name}`")).collect();
             format!("valid targets include {}", shown.join(", "))
         }
     };

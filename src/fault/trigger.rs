@@ -1,6 +1,6 @@
 //! Fault triggers: a fixed time, the start of an upgrade phase, or random recurrence.
 
-use super::target::{numbered, place_of};
+use super::target::{split_number_suffix, zero_based_index};
 use crate::base::{Id, Span, Time};
 use crate::config::nearest;
 use crate::world::ids::{MasterId, PoolId};
@@ -85,8 +85,8 @@ impl Trigger {
                     .to_owned(),
             });
         };
-        let phase = phase_named(phase)?;
-        Ok(Trigger::Phase { unit: unit_named(unit, spec)?, phase, offset })
+        let phase = parse_phase(phase)?;
+        Ok(Trigger::Phase { unit: parse_plan_unit(unit, spec)?, phase, offset })
     }
 }
 
@@ -118,7 +118,7 @@ impl PlanUnit {
     }
 }
 
-fn phase_named(name: &str) -> Result<StepPhase, UnknownMoment> {
+fn parse_phase(name: &str) -> Result<StepPhase, UnknownMoment> {
     let names = PHASES.map(StepPhase::name);
     PHASES.into_iter().find(|phase| phase.name() == name).ok_or_else(|| UnknownMoment {
         what: format!("unknown upgrade phase `{name}`"),
@@ -129,20 +129,20 @@ fn phase_named(name: &str) -> Result<StepPhase, UnknownMoment> {
     })
 }
 
-fn unit_named(name: &str, spec: &Spec) -> Result<PlanUnit, UnknownMoment> {
+fn parse_plan_unit(name: &str, spec: &Spec) -> Result<PlanUnit, UnknownMoment> {
     let pool_named = |name: &str| spec.pools.iter().position(|pool| pool.name == name).map(PoolId::from_index);
     let whole = match name {
         "masters" => Some(PlanUnit::Masters),
         "cluster" => Some(PlanUnit::Cluster),
         pool => pool_named(pool).map(PlanUnit::Pool),
     };
-    let single = || match numbered(name)? {
+    let single = || match split_number_suffix(name)? {
         ("master", number) => {
-            place_of(number, spec.control_plane.replicas).map(|slot| PlanUnit::Master(MasterId(slot)))
+            zero_based_index(number, spec.control_plane.replicas).map(|slot| PlanUnit::Master(MasterId(slot)))
         }
         (stem, number) => {
             let pool = pool_named(stem)?;
-            Some(PlanUnit::Machine { pool, slot: place_of(number, spec.pools[pool].count)? })
+            Some(PlanUnit::Machine { pool, slot: zero_based_index(number, spec.pools[pool].count)? })
         }
     };
     whole.or_else(single).ok_or_else(|| {

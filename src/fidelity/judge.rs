@@ -77,7 +77,7 @@ pub struct Sample {
 
 impl Sample {
     /// Returns the measured values to test: those from a lightly loaded host, and none for a calibration metric.
-    fn judged(&self) -> impl Iterator<Item = &Measured> {
+    fn testable_values(&self) -> impl Iterator<Item = &Measured> {
         self.measured.iter().filter(|value| value.judged && self.fitted.is_none())
     }
 
@@ -92,32 +92,32 @@ impl Sample {
 }
 
 /// Converts a value to integer thousandths for ranking. An event that never happened ranks last.
-fn ranked(value: Option<f64>) -> i64 {
+fn rank_key(value: Option<f64>) -> i64 {
     value.map_or(NEVER, |value| ((value * 1000.0).round() as i64).clamp(-NEVER, NEVER))
 }
 
 /// Tests the location, width and coverage of all metrics. The results are in the order of `samples`.
 pub fn judge(samples: &[Sample]) -> Judgement {
-    let p_values: Vec<Option<f64>> = samples.par_iter().map(location).collect();
+    let p_values: Vec<Option<f64>> = samples.par_iter().map(location_p_value).collect();
     let tested: Vec<f64> = p_values.iter().copied().flatten().collect();
     let mut corrected = holm::adjusted(&tested).into_iter();
     let figures = samples.iter().zip(p_values).map(|(sample, p)| {
         let corrected = p.and_then(|_| corrected.next());
-        figure(sample, p, corrected)
+        metric_result(sample, p, corrected)
     });
-    Judgement { figures: figures.collect(), coverage: coverages(samples) }
+    Judgement { figures: figures.collect(), coverage: coverage_tests(samples) }
 }
 
 /// Returns the two-sided p-value of the metric's location test, or `None` if there are no values to test.
-fn location(sample: &Sample) -> Option<f64> {
-    let few: Vec<i64> = sample.judged().map(|value| ranked(value.value)).collect();
+fn location_p_value(sample: &Sample) -> Option<f64> {
+    let few: Vec<i64> = sample.testable_values().map(|value| rank_key(value.value)).collect();
     if few.is_empty() || sample.simulated.is_empty() {
         return None;
     }
     let resolution = sample.resolution();
     let moved = |by: i64| -> Vec<i64> {
         let move_one = |value: &Option<f64>| match value {
-            Some(_) => ranked(*value) + by,
+            Some(_) => rank_key(*value) + by,
             None => NEVER,
         };
         sample.simulated.iter().map(move_one).collect()
@@ -127,12 +127,12 @@ fn location(sample: &Sample) -> Option<f64> {
     Some((2.0 * low.min(high)).min(1.0))
 }
 
-fn figure(sample: &Sample, p: Option<f64>, corrected: Option<f64>) -> Figure {
+fn metric_result(sample: &Sample, p: Option<f64>, corrected: Option<f64>) -> Figure {
     let mut happened: Vec<f64> = sample.simulated.iter().copied().flatten().collect();
     happened.sort_by(f64::total_cmp);
     let quantile = |percent: u32| of_floats(&happened, Ratio::from_ppm(percent * 10_000));
     let range = quantile(5).zip(quantile(95));
-    let measured: Vec<f64> = sample.judged().filter_map(|value| value.value).collect();
+    let measured: Vec<f64> = sample.testable_values().filter_map(|value| value.value).collect();
     let width = quantile(25).zip(quantile(75)).map(|(low, high)| high - low);
     let width_limit = width::limit(sample.unit, &measured, sample.act);
     let too_wide = width.zip(width_limit).is_some_and(|(width, limit)| width > limit);
@@ -163,15 +163,15 @@ fn figure(sample: &Sample, p: Option<f64>, corrected: Option<f64>) -> Figure {
 }
 
 /// The central intervals used in the coverage tests, in percent.
-const SHARES: [u32; 2] = [50, 90];
+const COVERAGE_PERCENTS: [u32; 2] = [50, 90];
 
 /// Runs the coverage tests for each interval: first over all metrics, then for each category.
-fn coverages(samples: &[Sample]) -> Vec<Coverage> {
+fn coverage_tests(samples: &[Sample]) -> Vec<Coverage> {
     let mut found = Vec::new();
-    for percent in SHARES {
+    for percent in COVERAGE_PERCENTS {
         let share = Ratio::from_ppm(percent * 10_000);
-        found.extend(of_rows(samples, None, percent, share));
-        found.extend(Aspect::ALL.into_iter().filter_map(|aspect| of_rows(samples, Some(aspect), percent, share)));
+        found.extend(coverage_test(samples, None, percent, share));
+        found.extend(Aspect::ALL.into_iter().filter_map(|aspect| coverage_test(samples, Some(aspect), percent, share)));
     }
     let p_values: Vec<f64> = found.iter().flat_map(|found| [found.p_few, found.p_many]).collect();
     let adjusted = holm::adjusted(&p_values);
@@ -181,17 +181,17 @@ fn coverages(samples: &[Sample]) -> Vec<Coverage> {
     found
 }
 
-fn of_rows(samples: &[Sample], aspect: Option<Aspect>, percent: u32, share: Ratio) -> Option<Coverage> {
+fn coverage_test(samples: &[Sample], aspect: Option<Aspect>, percent: u32, share: Ratio) -> Option<Coverage> {
     let repetitions = samples.iter().flat_map(|sample| &sample.measured).map(|value| value.repetition + 1).max()?;
     // For each measured run, whether each value is inside the interval: exactly, and allowing for the resolution.
     let mut placed = vec![(Vec::new(), Vec::new()); repetitions];
     for sample in samples.iter().filter(|sample| aspect.is_none_or(|aspect| sample.aspect == aspect)) {
-        let mut simulated: Vec<i64> = sample.simulated.iter().map(|value| ranked(*value)).collect();
+        let mut simulated: Vec<i64> = sample.simulated.iter().map(|value| rank_key(*value)).collect();
         simulated.sort_unstable();
         let Some(central) = Central::of(&simulated, share) else { continue };
         let (resolution, chance) = (sample.resolution(), central.chance);
-        for value in sample.judged() {
-            let at = ranked(value.value);
+        for value in sample.testable_values() {
+            let at = rank_key(value.value);
             let near = [0, resolution, -resolution].into_iter().any(|by| central.contains(at + by));
             let (insides, nears) = &mut placed[value.repetition];
             insides.push(Placed { inside: central.contains(at), chance });

@@ -58,12 +58,12 @@ pub struct Unreadable(pub Vec<Problem>);
 impl fmt::Display for Unreadable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         /// Maximum number of errors printed. A file in the wrong format has one on every line.
-        const TOLD: usize = 20;
-        for (index, problem) in self.0.iter().take(TOLD).enumerate() {
+        const MAX_PRINTED_ERRORS: usize = 20;
+        for (index, problem) in self.0.iter().take(MAX_PRINTED_ERRORS).enumerate() {
             let gap = if index == 0 { "" } else { "\n" };
             write!(f, "{gap}error: {}: {}\n  help: {}", problem.place, problem.what, problem.help)?;
         }
-        match self.0.len().saturating_sub(TOLD) {
+        match self.0.len().saturating_sub(MAX_PRINTED_ERRORS) {
             0 => Ok(()),
             more => write!(f, "\nand {more} more problems"),
         }
@@ -88,7 +88,7 @@ pub fn read(name: &str, text: &str) -> Result<Vec<Line>, Unreadable> {
     let (mut lines, mut problems) = (Vec::new(), Vec::new());
     for (index, text) in text.lines().enumerate().filter(|(_, text)| !text.trim().is_empty()) {
         let place = format!("{name}:{}", index + 1);
-        match line(&place, text) {
+        match parse_line(&place, text) {
             Ok(line) => lines.push(line),
             Err(problem) => problems.push(problem),
         }
@@ -99,13 +99,14 @@ pub fn read(name: &str, text: &str) -> Result<Vec<Line>, Unreadable> {
     if problems.is_empty() { Ok(lines) } else { Err(Unreadable(problems)) }
 }
 
-fn whole(number: f64) -> Option<u64> {
+fn as_integer(number: f64) -> Option<u64> {
     (number >= 0.0 && number.fract() == 0.0 && number < 1e15).then_some(number as u64)
 }
 
-fn line(place: &str, text: &str) -> Result<Line, Problem> {
-    const FORM: &str = "each line must be one JSON object with `experiment`, `params`, `rep`, `loadavg` and `result`";
-    let problem = |what: String| Problem::new(place, what, FORM);
+fn parse_line(place: &str, text: &str) -> Result<Line, Problem> {
+    const FORMAT_HELP: &str =
+        "each line must be one JSON object with `experiment`, `params`, `rep`, `loadavg` and `result`";
+    let problem = |what: String| Problem::new(place, what, FORMAT_HELP);
     let value: Value = serde_json::from_str(text).map_err(|error| problem(format!("invalid JSON: {error}")))?;
     let Value::Object(mut object) = value else { return Err(problem("the line is not a JSON object".to_owned())) };
     let experiment = match object.remove("experiment") {
@@ -125,7 +126,7 @@ fn line(place: &str, text: &str) -> Result<Line, Problem> {
         // Accept `1.0`, which tools write when they have read the column as floating point.
         Some(rep) => rep
             .as_u64()
-            .or_else(|| whole(rep.as_f64()?))
+            .or_else(|| as_integer(rep.as_f64()?))
             .ok_or_else(|| problem("`rep` must be a non-negative integer".to_owned()))?,
     };
     let load = match object.remove("loadavg") {
@@ -144,7 +145,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_bad_line_is_told_with_its_place_and_a_way_out() {
+    fn every_invalid_line_is_reported_with_its_location_and_a_fix() {
         let text = "{\"experiment\":\"a\",\"result\":{}}\n\n{\n[1]\n{\"experiment\":1}\n{\"experiment\":\"a\"}\n\
                     {\"experiment\":\"a\",\"result\":{},\"loadavg\":\"x\"}\n{\"experiment\":\"a\",\"result\":{},\"rep\":-1}";
         let Unreadable(problems) = read("x.jsonl", text).expect_err("six lines are bad");
@@ -155,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_without_a_load_is_judged_and_one_of_a_busy_machine_is_not() {
+    fn a_measurement_is_tested_unless_its_host_was_heavily_loaded() {
         let loads = [("", true), (",\"loadavg\":6.0", true), (",\"loadavg\":6.1", false), (",\"loadavg\":null", true)];
         for (more, judged) in loads {
             let lines = read("x", &format!("{{\"experiment\":\"a\",\"result\":{{}}{more}}}")).expect("it reads");
@@ -164,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn a_repetition_may_have_a_point_and_an_array_is_told_once() {
+    fn a_repetition_may_be_a_float_and_a_json_array_is_reported_once() {
         let lines = read("x", "{\"experiment\":\"a\",\"result\":{},\"rep\":2.0}").expect("it reads");
         assert_eq!(lines[0].rep, 2);
         let told = read("x", "[\n{},\n{}\n]").expect_err("no lines").to_string();
@@ -172,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn more_problems_than_a_screen_holds_are_counted() {
+    fn errors_beyond_the_print_limit_are_only_counted() {
         let told = read("x", &"?\n".repeat(30)).expect_err("all bad").to_string();
         assert!(told.ends_with("and 10 more problems") && told.lines().count() == 41, "{told}");
     }

@@ -59,8 +59,12 @@ pub struct Case {
 /// # Errors
 /// Returns an error for every line whose experiment, parameters or result is invalid or unknown.
 pub fn cases(lines: Vec<Line>) -> Result<Vec<Case>, Unreadable> {
-    let (cases, refused) = sorted(lines);
-    if refused.is_empty() { Ok(cases) } else { Err(Unreadable(refused.into_iter().flat_map(Refused::told).collect())) }
+    let (cases, refused) = group_into_cases(lines);
+    if refused.is_empty() {
+        Ok(cases)
+    } else {
+        Err(Unreadable(refused.into_iter().flat_map(Rejection::into_problems).collect()))
+    }
 }
 
 /// Like `cases`, but skips lines with an unknown experiment or parameter, and returns the reasons alongside the cases.
@@ -68,18 +72,18 @@ pub fn cases(lines: Vec<Line>) -> Result<Vec<Case>, Unreadable> {
 /// # Errors
 /// Returns an error for every line that is invalid.
 pub fn known_cases(lines: Vec<Line>) -> Result<(Vec<Case>, Vec<Problem>), Unreadable> {
-    let (cases, refused) = sorted(lines);
-    let (wrong, unknown): (Vec<_>, Vec<_>) = refused.into_iter().partition(|why| matches!(why, Refused::Wrong(_)));
-    let told = |refused: Vec<Refused>| refused.into_iter().flat_map(Refused::told).collect();
+    let (cases, refused) = group_into_cases(lines);
+    let (wrong, unknown): (Vec<_>, Vec<_>) = refused.into_iter().partition(|why| matches!(why, Rejection::Wrong(_)));
+    let told = |refused: Vec<Rejection>| refused.into_iter().flat_map(Rejection::into_problems).collect();
     if wrong.is_empty() { Ok((cases, told(unknown))) } else { Err(Unreadable(told(wrong))) }
 }
 
-fn sorted(lines: Vec<Line>) -> (Vec<Case>, Vec<Refused>) {
+fn group_into_cases(lines: Vec<Line>) -> (Vec<Case>, Vec<Rejection>) {
     let (mut found, mut refused) = (BTreeMap::<(usize, Plan), Case>::new(), Vec::new());
     for line in lines {
-        match case_of(&line) {
+        match parse_case(&line) {
             Ok((place, experiment, plan, rows)) => {
-                let params = params::told(&line.params);
+                let params = params::format_params(&line.params);
                 let key = (place, plan.clone());
                 let new = || Case { experiment, params, plan, lines: Vec::new(), measured: Vec::new() };
                 let case = found.entry(key).or_insert_with(new);
@@ -97,22 +101,22 @@ fn sorted(lines: Vec<Line>) -> (Vec<Case>, Vec<Refused>) {
 }
 
 /// The reason that a measurement cannot be used.
-enum Refused {
+enum Rejection {
     /// The measurement names an unknown experiment or parameter.
     Unknown(Vec<Problem>),
     /// The measurement is invalid.
     Wrong(Vec<Problem>),
 }
 
-impl Refused {
-    fn told(self) -> Vec<Problem> {
+impl Rejection {
+    fn into_problems(self) -> Vec<Problem> {
         match self {
-            Refused::Unknown(problems) | Refused::Wrong(problems) => problems,
+            Rejection::Unknown(problems) | Rejection::Wrong(problems) => problems,
         }
     }
 }
 
-fn case_of(line: &Line) -> Result<(usize, &'static Experiment, Plan, Rows), Refused> {
+fn parse_case(line: &Line) -> Result<(usize, &'static Experiment, Plan, Rows), Rejection> {
     let Some(place) = CATALOG.iter().position(|experiment| experiment.name == line.experiment) else {
         let names: Vec<&str> = CATALOG.iter().map(|experiment| experiment.name).collect();
         let what = format!("unknown experiment \"{}\"", line.experiment);
@@ -120,26 +124,26 @@ fn case_of(line: &Line) -> Result<(usize, &'static Experiment, Plan, Rows), Refu
         // A near match is probably a typo, not an unsupported experiment. Make it an error, so the line is not skipped
         // unnoticed.
         return Err(match nearest(&line.experiment, names.iter().copied()) {
-            Some(meant) => Refused::Wrong(problem(format!("did you mean \"{meant}\"?"))),
-            None => Refused::Unknown(problem(format!("the available experiments are {}", names.join(", ")))),
+            Some(meant) => Rejection::Wrong(problem(format!("did you mean \"{meant}\"?"))),
+            None => Rejection::Unknown(problem(format!("the available experiments are {}", names.join(", ")))),
         });
     };
     let experiment = CATALOG[place];
     let params = Params::of(line);
     let mut plan = (experiment.plan)(&params, line);
-    plan.overrides.extend(experiments::parts(&params));
-    let unknown = params.unknown();
+    plan.overrides.extend(experiments::version_overrides(&params));
+    let unknown = params.unknown_key_errors();
     let rows = (experiment.measured)(line).map(|mut rows| {
-        requests::without_leftovers(line, &mut rows);
+        requests::drop_stale_conntrack_metrics(line, &mut rows);
         rows
     });
-    if let Some(problem) = experiments::misnamed(experiment, line) {
-        return Err(Refused::Wrong(vec![problem]));
+    if let Some(problem) = experiments::check_result_keys(experiment, line) {
+        return Err(Rejection::Wrong(vec![problem]));
     }
     match (params.finish(), rows) {
         (Ok(()), Ok(rows)) => Ok((place, experiment, plan, rows)),
-        (Err(problems), Ok(_)) if problems == unknown => Err(Refused::Unknown(problems)),
-        (finished, rows) => Err(Refused::Wrong(finished.err().into_iter().flatten().chain(rows.err()).collect())),
+        (Err(problems), Ok(_)) if problems == unknown => Err(Rejection::Unknown(problems)),
+        (finished, rows) => Err(Rejection::Wrong(finished.err().into_iter().flatten().chain(rows.err()).collect())),
     }
 }
 
@@ -149,11 +153,11 @@ fn case_of(line: &Line) -> Result<(usize, &'static Experiment, Plan, Rows), Refu
 /// # Errors
 /// Fails if a scenario is invalid, a run hits an internal error or is stopped, or the threads cannot be started.
 pub fn compare(cases: &[Case], public: bool, work: Work<'_>) -> Result<Fidelity, Failed> {
-    let samples = simulate::samples(cases, work)?;
+    let samples = simulate::simulate_cases(cases, work)?;
     let flat: Vec<Sample> = samples.iter().flatten().cloned().collect();
-    let judgement = simulate::pool(work.jobs)?.install(|| judge::judge(&flat));
-    let public_cases = if public { simulate::public(work)? } else { Vec::new() };
-    Ok(told(cases, &samples, judgement, work.seeds, public_cases))
+    let judgement = simulate::thread_pool(work.jobs)?.install(|| judge::judge(&flat));
+    let public_cases = if public { simulate::simulate_public_cases(work)? } else { Vec::new() };
+    Ok(build_report(cases, &samples, judgement, work.seeds, public_cases))
 }
 
 /// Pairs the measured and simulated values of each metric of an experiment configuration, in the simulation's order of
@@ -166,7 +170,7 @@ fn samples_of(case: &Case, simulated: &[Rows], first_repetition: usize) -> Vec<S
             names.push(row);
         }
     }
-    let act = length_of_act(case);
+    let act = longest_action_secs(case);
     let names_version = case.lines.iter().any(|line| line.params.contains_key("version"));
     let own = if names_version { case.experiment.fitted_on_1_36 } else { &[] };
     let fitted: Vec<_> = case.experiment.fitted.iter().chain(own).collect();
@@ -197,13 +201,13 @@ fn samples_of(case: &Case, simulated: &[Rows], first_repetition: usize) -> Vec<S
 
 /// Returns the longest measured duration of the experiment's action or of any of its steps, among the measured runs
 /// that are tested.
-fn length_of_act(case: &Case) -> Option<f64> {
+fn longest_action_secs(case: &Case) -> Option<f64> {
     let judged = case.lines.iter().zip(&case.measured).filter(|(line, _)| line.is_judged());
     let of_course = |row: &&row::Row| row.aspect == row::Aspect::Course && row.unit == row::Unit::Seconds;
     row::most(judged.flat_map(|(_, rows)| rows.0.iter().filter(of_course).filter_map(|row| row.value)))
 }
 
-fn told(
+fn build_report(
     cases: &[Case],
     samples: &[Vec<Sample>],
     judgement: Judgement,
@@ -217,7 +221,7 @@ fn told(
         let rows: Vec<Figure> = figures.by_ref().take(samples.len()).collect();
         for row in &rows {
             totals.add(row.verdict);
-            worst = worse(worst, case, row);
+            worst = worse_failure(worst, case, row);
         }
         let experiment = case.experiment;
         if families.last().is_none_or(|family| family.name != experiment.name) {
@@ -277,7 +281,7 @@ fn repetition(line: &Line) -> Repetition {
 
 /// Keeps the worst-fitting metric: this one, or `worst` so far. Metrics that differ from the measurements rank worst,
 /// by smallest p-value, then those that vary too widely.
-fn worse(worst: Option<(f64, String)>, case: &Case, row: &Figure) -> Option<(f64, String)> {
+fn worse_failure(worst: Option<(f64, String)>, case: &Case, row: &Figure) -> Option<(f64, String)> {
     let (rank, what) = match row.verdict {
         Verdict::Off => (row.p.unwrap_or(1.0), "differs significantly between simulation and measurement"),
         Verdict::TooWide => (2.0, "varies too widely in the simulation compared with the measurement"),

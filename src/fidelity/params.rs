@@ -31,21 +31,22 @@ impl<'l> Params<'l> {
     /// Reads an integer from `least` to `most`. Returns `default` if it is absent or invalid.
     pub fn count(&self, key: &'static str, default: u64, (least, most): (u64, u64)) -> u64 {
         let Some(value) = self.get(key) else { return default };
-        let found = value.as_u64().or_else(|| value.as_f64().and_then(whole)).filter(|n| (least..=most).contains(n));
+        let found =
+            value.as_u64().or_else(|| value.as_f64().and_then(as_integer)).filter(|n| (least..=most).contains(n));
         found.unwrap_or_else(|| {
-            self.refuse(key, value, format!("use an integer from {least} to {most}"));
+            self.reject(key, value, format!("use an integer from {least} to {most}"));
             default
         })
     }
 
     /// Reads a duration in seconds, at most one day. Returns `default` if it is absent, null or invalid.
-    pub fn span(&self, key: &'static str, default: Span) -> Span {
-        const DAY: f64 = 86_400.0;
+    pub fn duration(&self, key: &'static str, default: Span) -> Span {
+        const SECONDS_PER_DAY: f64 = 86_400.0;
         let Some(value) = self.get(key) else { return default };
-        match value.as_f64().filter(|secs| (0.0..=DAY).contains(secs)) {
+        match value.as_f64().filter(|secs| (0.0..=SECONDS_PER_DAY).contains(secs)) {
             Some(secs) => Span::nanos((secs * 1e9).round() as u64),
             None => {
-                self.refuse(key, value, "use a number of seconds from 0 to 86400".to_owned());
+                self.reject(key, value, "use a number of seconds from 0 to 86400".to_owned());
                 default
             }
         }
@@ -55,7 +56,7 @@ impl<'l> Params<'l> {
     pub fn flag(&self, key: &'static str, default: bool) -> bool {
         let Some(value) = self.get(key) else { return default };
         value.as_bool().unwrap_or_else(|| {
-            self.refuse(key, value, "use true or false".to_owned());
+            self.reject(key, value, "use true or false".to_owned());
             default
         })
     }
@@ -66,7 +67,7 @@ impl<'l> Params<'l> {
         let found = value.as_str().and_then(|given| words.iter().find(|word| **word == given));
         found.copied().unwrap_or_else(|| {
             let quoted: Vec<String> = words.iter().map(|word| format!("\"{word}\"")).collect();
-            self.refuse(key, value, format!("use {}", quoted.join(" or ")));
+            self.reject(key, value, format!("use {}", quoted.join(" or ")));
             words[0]
         })
     }
@@ -75,20 +76,20 @@ impl<'l> Params<'l> {
     pub fn text(&self, key: &'static str) -> &'l str {
         let Some(value) = self.get(key) else { return "" };
         value.as_str().unwrap_or_else(|| {
-            self.refuse(key, value, "use a string".to_owned());
+            self.reject(key, value, "use a string".to_owned());
             ""
         })
     }
 
     /// Records an error for an invalid parameter value.
-    pub fn refuse(&self, key: &str, value: &Value, help: String) {
+    pub fn reject(&self, key: &str, value: &Value, help: String) {
         let what = format!("the parameter `{key}` cannot be {value}");
         self.problems.borrow_mut().push(Problem::new(self.place, what, help));
     }
 
     /// Records an error for an invalid string parameter.
-    pub fn refuse_text(&self, key: &str, text: &str, help: &str) {
-        self.refuse(key, &Value::String(text.to_owned()), help.to_owned());
+    pub fn reject_text(&self, key: &str, text: &str, help: &str) {
+        self.reject(key, &Value::String(text.to_owned()), help.to_owned());
     }
 
     /// Marks the parameter as known and returns its value. Null is treated as absent.
@@ -98,7 +99,7 @@ impl<'l> Params<'l> {
     }
 
     /// Returns an error for each parameter that the experiment has not requested.
-    pub fn unknown(&self) -> Vec<Problem> {
+    pub fn unknown_key_errors(&self) -> Vec<Problem> {
         let known = self.known.borrow();
         let told = |key: &String| {
             let help = match nearest(key, known.iter().copied()) {
@@ -119,19 +120,19 @@ impl<'l> Params<'l> {
     /// # Errors
     /// Returns an error for each invalid value and each unknown parameter.
     pub fn finish(self) -> Result<(), Vec<Problem>> {
-        let unknown = self.unknown();
+        let unknown = self.unknown_key_errors();
         let mut problems = self.problems.into_inner();
         problems.extend(unknown);
         if problems.is_empty() { Ok(()) } else { Err(problems) }
     }
 }
 
-fn whole(number: f64) -> Option<u64> {
+fn as_integer(number: f64) -> Option<u64> {
     ((0.0..=1e15).contains(&number) && number.fract() == 0.0).then_some(number as u64)
 }
 
 /// Formats the parameters on one line, such as `mode abrupt, pdb "", replicas 6`.
-pub fn told(params: &BTreeMap<String, Value>) -> String {
+pub fn format_params(params: &BTreeMap<String, Value>) -> String {
     let one = |(key, value): (&String, &Value)| match value.as_str() {
         Some(text) if !text.is_empty() => format!("{key} {text}"),
         Some(_) | None => format!("{key} {value}"),
@@ -139,11 +140,11 @@ pub fn told(params: &BTreeMap<String, Value>) -> String {
     params.iter().map(one).collect::<Vec<_>>().join(SEPARATOR)
 }
 
-/// Separates the parameters in the output of [`told`].
+/// Separates the parameters in the output of [`format_params`].
 const SEPARATOR: &str = ", ";
 
-/// Returns the value of parameter `key` from a line that [`told`] formatted.
-pub(super) fn value_in<'t>(line: &'t str, key: &str) -> Option<&'t str> {
+/// Returns the value of parameter `key` from a line that [`format_params`] formatted.
+pub(super) fn formatted_value<'t>(line: &'t str, key: &str) -> Option<&'t str> {
     line.split(SEPARATOR).find_map(|part| part.strip_prefix(key)?.strip_prefix(' '))
 }
 
@@ -152,17 +153,17 @@ mod tests {
     use super::*;
     use crate::fidelity::line::read;
 
-    fn line(params: &str) -> Line {
+    fn line_with_params(params: &str) -> Line {
         read("x", &format!("{{\"experiment\":\"a\",\"params\":{params},\"result\":{{}}}}")).expect("it reads").remove(0)
     }
 
     #[test]
-    fn what_is_not_honoured_is_refused_by_name() {
-        let line = line(r#"{"replicas": 0, "mode": "gentle", "secs": -1, "keepalive": 1, "repliccas": 3}"#);
+    fn unsupported_parameters_are_rejected_by_name() {
+        let line = line_with_params(r#"{"replicas": 0, "mode": "gentle", "secs": -1, "keepalive": 1, "repliccas": 3}"#);
         let params = Params::of(&line);
         params.count("replicas", 1, (1, 100));
         params.choice("mode", &["abrupt", "graceful"]);
-        params.span("secs", Span::secs(1));
+        params.duration("secs", Span::secs(1));
         params.flag("keepalive", true);
         let told: Vec<String> =
             params.finish().expect_err("five").into_iter().map(|p| format!("{}; {}", p.what, p.help)).collect();
@@ -179,19 +180,19 @@ mod tests {
     }
 
     #[test]
-    fn null_is_no_value_and_whole_floats_are_whole() {
-        let line = line(r#"{"prestop": null, "rps": 200.0, "secs": 0.5}"#);
+    fn null_counts_as_absent_and_whole_floats_count_as_integers() {
+        let line = line_with_params(r#"{"prestop": null, "rps": 200.0, "secs": 0.5}"#);
         let params = Params::of(&line);
-        assert_eq!(params.span("prestop", Span::ZERO), Span::ZERO);
-        assert_eq!((params.count("rps", 1, (1, 1000)), params.span("secs", Span::ZERO)), (200, Span::millis(500)));
+        assert_eq!(params.duration("prestop", Span::ZERO), Span::ZERO);
+        assert_eq!((params.count("rps", 1, (1, 1000)), params.duration("secs", Span::ZERO)), (200, Span::millis(500)));
         assert!(params.finish().is_ok());
-        assert_eq!(told(&line.params), "prestop null, rps 200.0, secs 0.5");
+        assert_eq!(format_params(&line.params), "prestop null, rps 200.0, secs 0.5");
     }
 
     #[test]
     fn a_parameter_can_be_read_back_from_the_formatted_line() {
-        let formatted = told(&line(r#"{"etcd": "3.5.30", "version": "1.36.2"}"#).params);
-        assert_eq!(value_in(&formatted, "version"), Some("1.36.2"));
-        assert_eq!(value_in(&formatted, "ver"), None);
+        let formatted = format_params(&line_with_params(r#"{"etcd": "3.5.30", "version": "1.36.2"}"#).params);
+        assert_eq!(formatted_value(&formatted, "version"), Some("1.36.2"));
+        assert_eq!(formatted_value(&formatted, "ver"), None);
     }
 }

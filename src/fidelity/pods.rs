@@ -32,7 +32,7 @@ pub(super) struct PodTimes {
 }
 
 /// Returns the lifecycle times of every pod that has an event at or after `act` in the trace.
-pub(super) fn simulated(trace: &Trace, act: Time) -> Vec<PodTimes> {
+pub(super) fn simulated_times(trace: &Trace, act: Time) -> Vec<PodTimes> {
     let mut pods = BTreeMap::<PodId, PodTimes>::new();
     for record in trace.records.iter().filter(|record| record.at >= act) {
         let at = Some(record.at.since(act).as_secs_f64());
@@ -60,7 +60,7 @@ pub(super) fn simulated(trace: &Trace, act: Time) -> Vec<PodTimes> {
 impl PodTimes {
     /// Clears spurious startup times. A pod seen as bound and Ready at the same instant already existed, and the watch
     /// only reported it because of some other update.
-    pub(super) fn sound(mut self) -> PodTimes {
+    pub(super) fn without_spurious_startup(mut self) -> PodTimes {
         if self.scheduled.is_some() && self.scheduled == self.ready {
             (self.scheduled, self.ready, self.ep_added) = (None, None, None);
         }
@@ -70,7 +70,7 @@ impl PodTimes {
 
 /// Appends the pod lifecycle metrics. `ahead` is the number of new pods created before the first old one is deleted: a
 /// rollout's surge, or zero for a drain.
-pub(super) fn rows(pods: &[PodTimes], ahead: usize, rows: &mut Rows) {
+pub(super) fn append_metrics(pods: &[PodTimes], ahead: usize, rows: &mut Rows) {
     let times = |of: fn(&PodTimes) -> Option<f64>| pods.iter().filter_map(of);
     let deletions = || times(|pod| pod.deleting);
     rows.seconds(Aspect::Pods, "first deletion", least(deletions()));
@@ -84,7 +84,7 @@ pub(super) fn rows(pods: &[PodTimes], ahead: usize, rows: &mut Rows) {
     let between = |from: fn(&PodTimes) -> Option<f64>, to: fn(&PodTimes) -> Option<f64>| -> Vec<f64> {
         pods.iter().filter_map(|pod| Some(to(pod)? - from(pod)?)).collect()
     };
-    rows.middle_and_most(Aspect::Pods, "deleted to scheduled", &replaced(pods, ahead));
+    rows.middle_and_most(Aspect::Pods, "deleted to scheduled", &replacement_delays(pods, ahead));
     rows.middle_and_most(Aspect::Pods, "scheduled to ready", &between(|pod| pod.scheduled, |pod| pod.ready));
     rows.middle_and_most(Aspect::Pods, "ready to endpoint", &between(|pod| pod.ready, |pod| pod.ep_added));
     rows.middle_and_most(Aspect::Pods, "deleted to unready", &between(|pod| pod.deleting, |pod| pod.unready));
@@ -94,7 +94,7 @@ pub(super) fn rows(pods: &[PodTimes], ahead: usize, rows: &mut Rows) {
 
 /// Returns the time from each pod deletion until its replacement is bound. Pairs them in time order, after skipping the
 /// first `ahead` new pods.
-fn replaced(pods: &[PodTimes], ahead: usize) -> Vec<f64> {
+fn replacement_delays(pods: &[PodTimes], ahead: usize) -> Vec<f64> {
     let sorted = |of: fn(&PodTimes) -> Option<f64>| {
         let mut times: Vec<f64> = pods.iter().filter_map(of).collect();
         times.sort_by(f64::total_cmp);
@@ -114,16 +114,16 @@ mod tests {
         let old = |deleting| PodTimes { deleting: Some(deleting), ..PodTimes::default() };
         let drained = [old(0.1), old(5.3), new(0.3), new(5.4)];
         let rounded = |found: Vec<f64>| found.into_iter().map(|x| (x * 1000.0).round()).collect::<Vec<_>>();
-        assert_eq!(rounded(replaced(&drained, 0)), [200.0, 100.0]);
+        assert_eq!(rounded(replacement_delays(&drained, 0)), [200.0, 100.0]);
         let rolled = [new(0.1), old(1.6), new(1.9), old(3.4)];
-        assert_eq!(rounded(replaced(&rolled, 1)), [300.0]);
+        assert_eq!(rounded(replacement_delays(&rolled, 1)), [300.0]);
     }
 
     #[test]
-    fn a_pod_that_left_the_endpoints_before_its_deletion_has_a_negative_length() {
+    fn endpoint_removal_before_pod_deletion_gives_a_negative_interval() {
         let mut rows_ = Rows::default();
         let pod = PodTimes { deleting: Some(72.651), ep_removed: Some(72.4), ..PodTimes::default() };
-        rows(&[pod], 0, &mut rows_);
+        append_metrics(&[pod], 0, &mut rows_);
         assert_eq!(rows_.find("deleted to endpoint off (mid)").and_then(|row| row.value), Some(-0.251));
         assert!(rows_.find("deleted to gone (mid)").is_none(), "nobody saw it");
     }

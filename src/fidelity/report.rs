@@ -84,7 +84,7 @@ pub struct Setting {
 impl Setting {
     /// Returns the Kubernetes version of the measured cluster. Measurements that name none are from 1.20.2.
     pub fn version(&self) -> &str {
-        super::params::value_in(&self.params, "version").unwrap_or("1.20.2")
+        super::params::formatted_value(&self.params, "version").unwrap_or("1.20.2")
     }
 }
 
@@ -156,7 +156,7 @@ pub struct Figure {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Coverage {
     /// The category of metrics tested, or `None` for all metrics.
-    #[serde(serialize_with = "aspect_or_all")]
+    #[serde(serialize_with = "serialize_category_or_all")]
     pub aspect: Option<Aspect>,
     /// The size of the central interval, in percent.
     pub percent: u32,
@@ -178,7 +178,7 @@ pub struct Coverage {
     pub fits: bool,
 }
 
-fn aspect_or_all<S: Serializer>(aspect: &Option<Aspect>, serializer: S) -> Result<S::Ok, S::Error> {
+fn serialize_category_or_all<S: Serializer>(aspect: &Option<Aspect>, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.serialize_str(aspect.map_or("all", Aspect::name))
 }
 

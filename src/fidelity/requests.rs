@@ -24,48 +24,48 @@ const OK_ROW: &str = "ok";
 
 /// The kinds of request failure that the measuring client can distinguish.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Kind {
+enum FailureKind {
     Refused,
     Cut,
     BlackHole,
     Other,
 }
 
-impl Kind {
-    const ALL: [Kind; 4] = [Kind::Refused, Kind::Cut, Kind::BlackHole, Kind::Other];
+impl FailureKind {
+    const ALL: [FailureKind; 4] = [FailureKind::Refused, FailureKind::Cut, FailureKind::BlackHole, FailureKind::Other];
 
     const fn name(self) -> &'static str {
         match self {
-            Kind::Refused => "refused",
-            Kind::Cut => "cut",
-            Kind::BlackHole => "black hole",
-            Kind::Other => "lost otherwise",
+            FailureKind::Refused => "refused",
+            FailureKind::Cut => "cut",
+            FailureKind::BlackHole => "black hole",
+            FailureKind::Other => "lost otherwise",
         }
     }
 
     /// Maps a result name from the measuring client to its kind of failure.
-    fn measured(name: &str) -> Kind {
+    fn from_result_name(name: &str) -> FailureKind {
         match name {
-            "refused" => Kind::Refused,
-            "reset" | "eof" => Kind::Cut,
-            "timeout" | "unreachable" => Kind::BlackHole,
-            _ => Kind::Other,
+            "refused" => FailureKind::Refused,
+            "reset" | "eof" => FailureKind::Cut,
+            "timeout" | "unreachable" => FailureKind::BlackHole,
+            _ => FailureKind::Other,
         }
     }
 
-    const fn simulated(loss: Loss) -> Kind {
+    const fn from_loss(loss: Loss) -> FailureKind {
         match loss {
-            Loss::Refused | Loss::NoEndpoint => Kind::Refused,
-            Loss::Reset => Kind::Cut,
-            Loss::BlackHole => Kind::BlackHole,
-            Loss::Overload | Loss::StreamDropped | Loss::NoTarget | Loss::ServerError | Loss::Dns => Kind::Other,
+            Loss::Refused | Loss::NoEndpoint => FailureKind::Refused,
+            Loss::Reset => FailureKind::Cut,
+            Loss::BlackHole => FailureKind::BlackHole,
+            Loss::Overload | Loss::StreamDropped | Loss::NoTarget | Loss::ServerError | Loss::Dns => FailureKind::Other,
         }
     }
 }
 
 /// The client's request statistics: the `load` field of a measured result.
 #[derive(Clone, Debug, Default, Deserialize)]
-pub(super) struct Load {
+pub(super) struct ClientStats {
     #[serde(default)]
     counts: BTreeMap<String, u64>,
     #[serde(default)]
@@ -79,13 +79,13 @@ pub(super) struct Load {
 
 /// The number of requests lost with one kind of failure, and when the first and last of these requests were sent.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-struct Lost {
+struct LostRequests {
     count: u64,
     first: Option<f64>,
     last: Option<f64>,
 }
 
-impl Lost {
+impl LostRequests {
     fn add(&mut self, count: u64, first: Option<f64>, last: Option<f64>) {
         let pick = |held: Option<f64>, new: Option<f64>, of: fn(f64, f64) -> f64| match (held, new) {
             (Some(held), Some(new)) => Some(of(held, new)),
@@ -97,67 +97,67 @@ impl Lost {
 }
 
 /// Appends the request metrics of a measurement.
-pub(super) fn measured(load: &Load, rows: &mut Rows) {
-    let mut lost = BTreeMap::<Kind, Lost>::new();
+pub(super) fn append_measured(load: &ClientStats, rows: &mut Rows) {
+    let mut lost = BTreeMap::<FailureKind, LostRequests>::new();
     for (name, &count) in load.counts.iter().filter(|(name, _)| *name != "ok") {
         let (first, last) = (load.first.get(name).copied(), load.last.get(name).copied());
-        lost.entry(Kind::measured(name)).or_default().add(count, first, last);
+        lost.entry(FailureKind::from_result_name(name)).or_default().add(count, first, last);
     }
-    told(load.counts.get("ok").copied().unwrap_or_default(), &lost, rows);
-    rows.0.retain(|row| row.aspect != Aspect::Losses || row.value.is_none_or(|at| at >= -EARLY));
+    append_metrics(load.counts.get("ok").copied().unwrap_or_default(), &lost, rows);
+    rows.0.retain(|row| row.aspect != Aspect::Losses || row.value.is_none_or(|at| at >= -EARLY_LOSS_TOLERANCE_SECS));
 }
 
 /// Removes the success and black-hole metrics if stale conntrack entries from the previous measured run may distort
 /// these metrics. This applies to 1.36.2 measurements with a new connection per request and no `ctflush`: even with an
 /// effective preStop hook, they show those stale losses.
-pub(super) fn without_leftovers(line: &Line, rows: &mut Rows) {
+pub(super) fn drop_stale_conntrack_metrics(line: &Line, rows: &mut Rows) {
     let says = |key: &str| line.params.contains_key(key);
     let opens = line.params.get("keepalive") == Some(&Value::Bool(false));
     if opens && says("version") && !says("ctflush") {
-        rows.0.retain(|row| row.name != OK_ROW && !row.name.ends_with(Kind::BlackHole.name()));
+        rows.0.retain(|row| row.name != OK_ROW && !row.name.ends_with(FailureKind::BlackHole.name()));
     }
 }
 
 /// Losses up to this many seconds before the experiment's action may still be caused by it, because in-flight requests
 /// are cut and clocks differ.
-const EARLY: f64 = 0.1;
+const EARLY_LOSS_TOLERANCE_SECS: f64 = 0.1;
 
 /// Appends the request metrics of a simulated run, with times relative to `act`.
-pub(super) fn simulated(outcome: &Outcome, trace: &Trace, act: Time, rows: &mut Rows) {
-    let mut lost = BTreeMap::<Kind, Lost>::new();
+pub(super) fn append_simulated(outcome: &Outcome, trace: &Trace, act: Time, rows: &mut Rows) {
+    let mut lost = BTreeMap::<FailureKind, LostRequests>::new();
     for record in &trace.records {
         if let Fact::RequestsLost { loss, count, since, .. } = record.fact {
-            let (first, last) = sent(record, since, count);
+            let (first, last) = send_time_range(record, since, count);
             let from_act = |at: f64| Some(at - act.secs_f64());
-            lost.entry(Kind::simulated(loss)).or_default().add(count, from_act(first), from_act(last));
+            lost.entry(FailureKind::from_loss(loss)).or_default().add(count, from_act(first), from_act(last));
         }
     }
-    told(outcome.requests.ok, &lost, rows);
+    append_metrics(outcome.requests.ok, &lost, rows);
 }
 
 /// Estimates when the first and last requests of a batch were sent, assuming even spacing over the batch's interval. A
 /// single request is placed in the middle.
-fn sent(record: &Record, since: Time, count: u64) -> (f64, f64) {
+fn send_time_range(record: &Record, since: Time, count: u64) -> (f64, f64) {
     let (from, to) = (since.secs_f64(), record.at.secs_f64().max(since.secs_f64()));
     let gap = (to - from) / (count + 1) as f64;
     (from + gap, to - gap)
 }
 
-fn told(ok: u64, lost: &BTreeMap<Kind, Lost>, rows: &mut Rows) {
+fn append_metrics(ok: u64, lost: &BTreeMap<FailureKind, LostRequests>, rows: &mut Rows) {
     rows.count(Aspect::Requests, OK_ROW, ok);
-    let of = |kind: Kind| lost.get(&kind).copied().unwrap_or_default();
-    for kind in Kind::ALL.into_iter().filter(|kind| *kind != Kind::Other || of(*kind).count > 0) {
+    let of = |kind: FailureKind| lost.get(&kind).copied().unwrap_or_default();
+    for kind in FailureKind::ALL.into_iter().filter(|kind| *kind != FailureKind::Other || of(*kind).count > 0) {
         rows.count(Aspect::Requests, kind.name(), of(kind).count);
     }
-    for kind in Kind::ALL.into_iter().filter(|kind| *kind != Kind::Other) {
+    for kind in FailureKind::ALL.into_iter().filter(|kind| *kind != FailureKind::Other) {
         rows.seconds(Aspect::Losses, format!("first {}", kind.name()), of(kind).first);
         rows.seconds(Aspect::Losses, format!("last {}", kind.name()), of(kind).last);
     }
 }
 
-/// The clients' load profile: a constant request rate that starts `LEAD` before the experiment's action.
+/// The clients' load profile: a constant request rate that starts `CLIENT_LEAD_TIME` before the experiment's action.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) struct Sending {
+pub(super) struct LoadProfile {
     /// Requests per second.
     pub(super) rps: u64,
     /// The total time for which clients send.
@@ -168,12 +168,12 @@ pub(super) struct Sending {
 }
 
 /// How long before the experiment's action the measuring client starts sending.
-pub(super) const LEAD: Span = Span::secs(3);
+pub(super) const CLIENT_LEAD_TIME: Span = Span::secs(3);
 
-impl Sending {
+impl LoadProfile {
     /// Returns the overrides that give the client group at path `group` this load profile.
     pub(super) fn overrides(&self, group: &str, act: Span) -> Vec<String> {
-        let from = act.saturating_sub(LEAD);
+        let from = act.saturating_sub(CLIENT_LEAD_TIME);
         let (begin, end) = (from.as_nanos() / 1_000_000, (from + self.lasting).as_nanos() / 1_000_000);
         let connections = self.kept.map(|kept| if kept { "kept-alive" } else { "new" });
         let mut overrides = vec![
@@ -189,19 +189,20 @@ impl Sending {
 mod tests {
     use super::*;
 
-    fn value(rows: &Rows, name: &str) -> Option<f64> {
+    fn metric_value(rows: &Rows, name: &str) -> Option<f64> {
         rows.find(name).expect("the row is there").value
     }
 
     #[test]
-    fn resets_and_ends_of_file_are_one_kind_and_what_never_was_has_no_time() {
+    fn resets_and_eofs_are_one_failure_kind_and_absent_kinds_have_no_times() {
         let text = r#"{"counts": {"eof": 2, "ok": 90, "reset": 3, "unreachable": 1}, "first": {"eof": 5.0, "ok": -3.0,
             "reset": 2.0, "unreachable": 7.0}, "last": {"eof": 5.5, "ok": 20.0, "reset": 4.0, "unreachable": 7.0}, "sent": 96}"#;
         let mut rows = Rows::default();
-        measured(&serde_json::from_str(text).expect("it reads"), &mut rows);
-        let found = ["ok", "refused", "cut", "black hole"].map(|name| value(&rows, name));
+        append_measured(&serde_json::from_str(text).expect("it reads"), &mut rows);
+        let found = ["ok", "refused", "cut", "black hole"].map(|name| metric_value(&rows, name));
         assert_eq!(found, [Some(90.0), Some(0.0), Some(5.0), Some(1.0)]);
-        let times = ["first cut", "last cut", "first black hole", "first refused"].map(|name| value(&rows, name));
+        let times =
+            ["first cut", "last cut", "first black hole", "first refused"].map(|name| metric_value(&rows, name));
         assert_eq!(times, [Some(2.0), Some(5.5), Some(7.0), None]);
         assert!(rows.find("lost otherwise").is_none());
     }

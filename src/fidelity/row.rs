@@ -63,7 +63,7 @@ pub struct Row {
 pub struct Rows(pub Vec<Row>);
 
 /// Milliseconds per second. Times are rounded to milliseconds, since no measurement is more precise.
-const MILLI: f64 = 1000.0;
+const MILLIS_PER_SEC: f64 = 1000.0;
 
 impl Rows {
     /// Appends a count metric.
@@ -78,7 +78,9 @@ impl Rows {
 
     /// Appends a time or duration in seconds, rounded to milliseconds. `None` means that the event never happened.
     pub fn seconds(&mut self, aspect: Aspect, name: impl Into<String>, seconds: Option<f64>) {
-        let value = seconds.filter(|seconds| seconds.is_finite()).map(|seconds| (seconds * MILLI).round() / MILLI);
+        let value = seconds
+            .filter(|seconds| seconds.is_finite())
+            .map(|seconds| (seconds * MILLIS_PER_SEC).round() / MILLIS_PER_SEC);
         self.0.push(Row { name: name.into(), unit: Unit::Seconds, aspect, value });
     }
 
@@ -128,7 +130,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pooled_lengths_become_two_rows_and_one_length_one() {
+    fn several_durations_give_two_metrics_and_a_single_duration_gives_one() {
         let mut rows = Rows::default();
         rows.middle_and_most(Aspect::Pods, "gone", &[3.0, 1.0, 2.0004, 9.0]);
         rows.middle_and_most(Aspect::Pods, "unready", &[0.5]);
@@ -138,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn times_are_kept_to_what_is_measured_and_what_is_endless_never_came() {
+    fn times_are_rounded_to_milliseconds_and_infinity_means_never() {
         let mut rows = Rows::default();
         rows.seconds(Aspect::Course, "a", Some(1.23449));
         rows.seconds(Aspect::Course, "b", Some(f64::INFINITY));

@@ -64,24 +64,24 @@ pub enum Failed {
 }
 
 /// Creates a pool of `jobs` threads, or of one per CPU core if `jobs` is 0.
-pub(super) fn pool(jobs: usize) -> Result<rayon::ThreadPool, Failed> {
+pub(super) fn thread_pool(jobs: usize) -> Result<rayon::ThreadPool, Failed> {
     rayon::ThreadPoolBuilder::new().num_threads(jobs).build().map_err(|error| Failed::Threads(error.to_string()))
 }
 
 /// Simulates the experiment configurations and returns the measured and simulated metrics of each. Configurations with
 /// the same scenario share their runs.
-pub(super) fn samples(cases: &[Case], work: Work<'_>) -> Result<Vec<Vec<Sample>>, Failed> {
+pub(super) fn simulate_cases(cases: &[Case], work: Work<'_>) -> Result<Vec<Vec<Sample>>, Failed> {
     let Work { seeds, progress, .. } = work;
-    let pool = pool(work.jobs)?;
+    let pool = thread_pool(work.jobs)?;
     let plans: BTreeSet<(&str, &Plan)> = cases.iter().map(|case| (case.experiment.name, &case.plan)).collect();
     let (total, done) = (plans.len() as u64 * seeds, AtomicU64::new(0));
     let mut simulated: BTreeMap<(&str, &Plan), Vec<Rows>> = BTreeMap::new();
     let (mut samples, mut repetitions) = (Vec::new(), 0);
     for case in cases {
         if let Entry::Vacant(place) = simulated.entry((case.experiment.name, &case.plan)) {
-            let scenario = scenario(case)?;
+            let scenario = build_scenario(case)?;
             let one = |seed| {
-                let rows = run(case, &scenario, seed, work.stop);
+                let rows = run_seed(case, &scenario, seed, work.stop);
                 progress(done.fetch_add(1, Ordering::Relaxed) + 1, total);
                 rows
             };
@@ -95,24 +95,24 @@ pub(super) fn samples(cases: &[Case], work: Work<'_>) -> Result<Vec<Vec<Sample>>
     Ok(samples)
 }
 
-fn place(case: &Case) -> String {
+fn case_location(case: &Case) -> String {
     case.lines.first().map(|line| line.place.clone()).unwrap_or_default()
 }
 
-fn scenario(case: &Case) -> Result<Scenario, Failed> {
+fn build_scenario(case: &Case) -> Result<Scenario, Failed> {
     let Plan { name, text, overrides, .. } = &case.plan;
     scenario::parse(name, text, overrides, None)
-        .map_err(|refused| Failed::NoScenario { place: place(case), why: refused.to_string() })
+        .map_err(|refused| Failed::NoScenario { place: case_location(case), why: refused.to_string() })
 }
 
-fn run(case: &Case, scenario: &Scenario, seed: u64, stop: Option<&AtomicBool>) -> Result<Rows, Failed> {
+fn run_seed(case: &Case, scenario: &Scenario, seed: u64, stop: Option<&AtomicBool>) -> Result<Rows, Failed> {
     match sim::run(scenario, seed, Watch { trace: true, stop, ..Watch::default() }) {
         Ok(finished) => Ok((case.experiment.simulated)(&finished, &case.plan)),
         Err(error @ sim::InternalError::NeverHealthy(_)) => {
-            Err(Failed::NoScenario { place: place(case), why: error.to_string() })
+            Err(Failed::NoScenario { place: case_location(case), why: error.to_string() })
         }
         Err(error @ sim::InternalError::Broken { .. }) => {
-            Err(Failed::Broken { place: place(case), why: error.to_string(), seed })
+            Err(Failed::Broken { place: case_location(case), why: error.to_string(), seed })
         }
         Err(sim::InternalError::Stopped { .. }) => Err(Failed::Stopped),
     }
@@ -120,17 +120,17 @@ fn run(case: &Case, scenario: &Scenario, seed: u64, stop: Option<&AtomicBool>) -
 
 /// Simulates the scenario of every published report, each with its own number of seeds, and compares the results with
 /// that report.
-pub(super) fn public(work: Work<'_>) -> Result<Vec<Told>, Failed> {
-    let pool = pool(work.jobs)?;
+pub(super) fn simulate_public_cases(work: Work<'_>) -> Result<Vec<Told>, Failed> {
+    let pool = thread_pool(work.jobs)?;
     let runs = |case: &PublicCase| case.seeds * case.variants.len() as u64;
     let (total, done) = (PUBLIC.iter().map(|case| runs(case)).sum(), AtomicU64::new(0));
     PUBLIC
         .iter()
-        .map(|case| public_case(case, &pool, work, &|| done.fetch_add(1, Ordering::Relaxed) + 1, total))
+        .map(|case| simulate_public_case(case, &pool, work, &|| done.fetch_add(1, Ordering::Relaxed) + 1, total))
         .collect()
 }
 
-fn public_case(
+fn simulate_public_case(
     case: &PublicCase,
     pool: &rayon::ThreadPool,
     work: Work<'_>,

@@ -13,7 +13,7 @@ pub struct Page {
     pub text: &'static str,
 }
 
-/// Defines [`PAGES`], `FILES` and one module per page. The modules make the pages' Rust examples doctests.
+/// Defines [`PAGES`], `PAGE_FILE_STEMS` and one module per page. The modules make the pages' Rust examples doctests.
 macro_rules! pages {
     ($($(#[$attribute:meta])* $name:ident, $file:literal, $about:literal;)*) => {
         /// All pages, in reading order.
@@ -22,7 +22,7 @@ macro_rules! pages {
         ),*];
 
         /// The file stem in `docs/` of each entry of [`PAGES`].
-        static FILES: &[&str] = &[$($file),*];
+        static PAGE_FILE_STEMS: &[&str] = &[$($file),*];
 
         $(
             $(#[$attribute])*
@@ -68,7 +68,7 @@ pages! {
 pub fn find(name: &str) -> Option<&'static Page> {
     let file = name.strip_prefix("docs/").unwrap_or(name);
     let stem = file.strip_suffix(".md").unwrap_or(file);
-    PAGES.iter().zip(FILES).find(|(page, file)| page.name == name || **file == stem).map(|(page, _)| page)
+    PAGES.iter().zip(PAGE_FILE_STEMS).find(|(page, file)| page.name == name || **file == stem).map(|(page, _)| page)
 }
 
 #[cfg(test)]
@@ -86,7 +86,7 @@ mod tests {
 
     #[test]
     fn a_page_is_found_by_its_name_and_by_its_file() {
-        for (page, file) in PAGES.iter().zip(FILES) {
+        for (page, file) in PAGES.iter().zip(PAGE_FILE_STEMS) {
             for name in [page.name, file, &format!("{file}.md"), &format!("docs/{file}.md")] {
                 assert_eq!(find(name).map(|found| found.name), Some(page.name), "{name}");
             }

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use super::room;
-use super::sheet::{Origin, Row, Table, quoted};
+use super::node_sizing;
+use super::tables::{Origin, Row, Table, toml_string};
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Sources, Value, ValueKind, parse};
 
-const HEAD: &str = "
+const ASSUMED_HEADER: &str = "
 # Assumptions that are tested with worse values. An entry stops applying once you
 # change the value above. If an assumed value is correct, delete its entry.
 [assumed]
@@ -17,7 +17,7 @@ const HEAD: &str = "
 const DEFAULT_START_UP: &str = "start_up = { uniform = [\"500ms\", \"2s\"] }";
 const DEFAULT_CONNECTIONS: &str = "connections = \"new\", idempotent = true";
 /// Pairs of an `[assumed]` topic and the workload key that it covers.
-const WORKLOAD_ROWS: [(&str, &str); 4] = [
+const TOPIC_KEYS: [(&str, &str); 4] = [
     ("load-balancer", "load_balancer.preset"),
     ("pre-stop", "pre_stop"),
     ("sigterm", "on_sigterm"),
@@ -26,9 +26,9 @@ const WORKLOAD_ROWS: [(&str, &str); 4] = [
 
 /// The contents of `[assumed]`: quoted workload or node pool names, grouped by topic and then by assumed values.
 #[derive(Default)]
-struct Entries(BTreeMap<&'static str, BTreeMap<String, Vec<String>>>);
+struct Assumptions(BTreeMap<&'static str, BTreeMap<String, Vec<String>>>);
 
-impl Entries {
+impl Assumptions {
     fn add(&mut self, topic: &'static str, values: String, subject: Option<String>) {
         self.0.entry(topic).or_default().entry(values).or_default().extend(subject);
     }
@@ -36,32 +36,36 @@ impl Entries {
     /// Adds a node pool's count and size if they were estimated from pod requests. Values that follow from an instance
     /// type or from an upgrade tool's defaults are not listed as assumed.
     fn add_pool(&mut self, pool: &Table) {
-        let estimated = |key, reason| row(pool, key).filter(|row| row.origin == Origin::guess(reason)).map(assignment);
-        let name = row(pool, "name").map(|row| row.value.clone());
-        if let Some(count) = estimated("count", room::ESTIMATED_COUNT) {
+        let estimated = |key, reason| {
+            find_row(pool, key).filter(|row| row.origin == Origin::assumed(reason)).map(format_assignment)
+        };
+        let name = find_row(pool, "name").map(|row| row.value.clone());
+        if let Some(count) = estimated("count", node_sizing::ESTIMATED_COUNT_REASON) {
             self.add("node-count", count, name.clone());
         }
-        if let [Some(cpu), Some(memory)] = ["cpu", "memory"].map(|key| estimated(key, room::ESTIMATED_SIZE)) {
+        if let [Some(cpu), Some(memory)] =
+            ["cpu", "memory"].map(|key| estimated(key, node_sizing::ESTIMATED_SIZE_REASON))
+        {
             self.add("node-size", format!("{cpu}, {memory}"), name);
         }
     }
 
     fn add_workload(&mut self, name: &str, app: &Table) {
-        for (topic, key) in WORKLOAD_ROWS {
-            if let Some(row) = guessed(app, key) {
-                self.add(topic, assignment(row), Some(quoted(name)));
+        for (topic, key) in TOPIC_KEYS {
+            if let Some(row) = find_assumed_row(app, key) {
+                self.add(topic, format_assignment(row), Some(toml_string(name)));
             }
         }
-        let mut has_clients = app.has("router");
+        let mut has_clients = app.has_key("router");
         for row in app.rows.iter().filter(|row| matches!(row.origin, Origin::Guessed(_))) {
             let Some(path) = row.key.strip_prefix("traffic.") else { continue };
             // A client group is one inline table, unless the user's facts file has set some of its keys.
             let (group, key) = path.split_once('.').unwrap_or((path, ""));
             let (rps, assumes_connections) = match key {
-                "" => (field(row, "rps"), field(row, "connections").is_none()),
+                "" => (inline_table_value(row, "rps"), inline_table_value(row, "connections").is_none()),
                 key => ((key == "rps").then(|| row.value.clone()), key == "connections"),
             };
-            let subject = Some(quoted(&format!("{name}/{group}")));
+            let subject = Some(toml_string(&format!("{name}/{group}")));
             has_clients = true;
             if let Some(rps) = rps {
                 self.add("request-rate", format!("rps = {rps}"), subject.clone());
@@ -70,28 +74,28 @@ impl Entries {
                 self.add("keep-alive", DEFAULT_CONNECTIONS.to_owned(), subject);
             }
         }
-        if has_clients && !app.has("start_up") {
-            self.add("start-up", DEFAULT_START_UP.to_owned(), Some(quoted(name)));
+        if has_clients && !app.has_key("start_up") {
+            self.add("start-up", DEFAULT_START_UP.to_owned(), Some(toml_string(name)));
         }
     }
 }
 
 /// Renders the `[assumed]` table for `tables` as TOML. Empty if nothing was assumed.
-pub(super) fn text(tables: &[Table]) -> String {
-    let mut entries = Entries::default();
+pub(super) fn render_assumed(tables: &[Table]) -> String {
+    let mut entries = Assumptions::default();
     for table in tables {
         if let Some(name) = table.header.strip_prefix("[app.").and_then(|rest| rest.strip_suffix(']')) {
             entries.add_workload(name, table);
         } else if table.header == "[[node_pool]]" {
             entries.add_pool(table);
-        } else if let Some(name) = guessed(table, "name").filter(|_| table.header == "[strategy]") {
-            entries.add("strategy", assignment(name), None);
+        } else if let Some(name) = find_assumed_row(table, "name").filter(|_| table.header == "[strategy]") {
+            entries.add("strategy", format_assignment(name), None);
         }
     }
-    let mut text = if entries.0.is_empty() { String::new() } else { HEAD.to_owned() };
+    let mut text = if entries.0.is_empty() { String::new() } else { ASSUMED_HEADER.to_owned() };
     let entry = |(values, subjects): (&String, &Vec<String>)| match subjects.is_empty() {
         true => format!("{{ {values} }}"),
-        false => format!("{{ {values}, of = {} }}", super::sheet::list(subjects.iter().cloned())),
+        false => format!("{{ {values}, of = {} }}", super::tables::toml_array(subjects.iter().cloned())),
     };
     for (topic, of_topic) in &entries.0 {
         let _ = writeln!(text, "{topic} = [{}]", of_topic.iter().map(entry).collect::<Vec<_>>().join(", "));
@@ -99,21 +103,21 @@ pub(super) fn text(tables: &[Table]) -> String {
     text
 }
 
-fn row<'t>(table: &'t Table, key: &str) -> Option<&'t Row> {
+fn find_row<'t>(table: &'t Table, key: &str) -> Option<&'t Row> {
     table.rows.iter().find(|row| row.key == key)
 }
 
-fn guessed<'t>(table: &'t Table, key: &str) -> Option<&'t Row> {
-    row(table, key).filter(|row| matches!(row.origin, Origin::Guessed(_)))
+fn find_assumed_row<'t>(table: &'t Table, key: &str) -> Option<&'t Row> {
+    find_row(table, key).filter(|row| matches!(row.origin, Origin::Guessed(_)))
 }
 
 /// Formats a scenario line as `key = value`, with only the last part of a dotted key.
-fn assignment(row: &Row) -> String {
+fn format_assignment(row: &Row) -> String {
     format!("{} = {}", row.key.rsplit('.').next().unwrap_or_default(), row.value)
 }
 
 /// Returns the value of `key` in the inline table that is the value of a scenario line, as TOML.
-fn field(row: &Row, key: &str) -> Option<String> {
+fn inline_table_value(row: &Row, key: &str) -> Option<String> {
     let mut sources = Sources::new();
     let id = sources.add("row", &format!("row = {}", row.value));
     let parsed = parse(&sources, id, &Diagnostics::new());

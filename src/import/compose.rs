@@ -1,25 +1,28 @@
 //! Converts Kubernetes objects into the tables of a scenario: cluster, node pools, workloads and upgrade strategy.
 
-use super::apps::lookup::Lookup;
+use super::apps::clients::ClientContext;
+use super::apps::lookup::ObjectIndex;
+use super::apps::termination::TerminationContext;
 use super::apps::{
-    App, Shape, affinity, budgets, clouds, custom, entries, live, mesh, operated, placement, pod, probes, protection,
-    quotas, role_evidence, rollout, scaling, services, termination, volumes, webhooks, workloads,
+    App, WorkloadKind, affinity, clients, clouds, custom_resources, eviction_annotations, live, mesh,
+    operator_workloads, pdbs, placement, pod, probes, quotas, role_evidence, rollout, scaling, services, termination,
+    volumes, webhooks, workloads,
 };
-use super::facts::Matched;
+use super::cluster::{self, Cluster, NodePool};
+use super::facts::MatchedFacts;
 use super::fields;
-use super::inventory::Inventory;
-use super::machines::{self, Cluster, Pool};
+use super::inventory::NodeInventory;
 use super::message::{Message, code};
-use super::node::At;
+use super::node_sizing;
 use super::objects::Object;
-use super::patch::{Inspect, Resolved};
-use super::plan::{self, Plan};
-use super::room;
-use super::sheet::{Known, Origin, Table, quoted};
+use super::patch::{InspectFn, ResolvedInput};
+use super::tables::{Origin, Sourced, Table, toml_string};
+use super::tree::YamlRef;
+use super::upgrade_plan::{self, UpgradeRequest, start_version};
 use super::workload::{self, Workload};
 
 /// The tables of a scenario, with the warnings and counts that were collected while building them.
-pub(super) struct Composed {
+pub(super) struct ScenarioTables {
     pub(super) tables: Vec<Table>,
     pub(super) messages: Vec<Message>,
     pub(super) apps: usize,
@@ -33,108 +36,109 @@ pub(super) struct Composed {
 }
 
 /// Builds all tables of a scenario from the objects.
-pub(super) fn compose(
+pub(super) fn build_scenario(
     objects: &[Object<'_>],
-    plan: &Plan<'_>,
-    place: &dyn Fn(At<'_>) -> String,
-    inspect: Inspect<'_>,
-) -> Composed {
-    let mut cluster = machines::cluster(objects);
-    let (mut apps, mut messages) = workloads::workloads(objects, place);
+    plan: &UpgradeRequest<'_>,
+    place: &dyn Fn(YamlRef<'_>) -> String,
+    inspect: InspectFn<'_>,
+) -> ScenarioTables {
+    let mut cluster = cluster::read_cluster(objects);
+    let (mut apps, mut messages) = workloads::find_workloads(objects, place);
     // Collects the unsupported fields and other unsimulated input that belong to no workload.
     let mut general = Table { lost: std::mem::take(&mut cluster.lost), ..Table::new("[cluster]") };
-    general.gaps = custom::gaps(objects, &apps);
-    let operated = operated::operated(objects, &apps);
-    add(&mut apps, operated);
-    let lookup = Lookup::new(objects);
+    general.gaps = custom_resources::operator_gaps(objects, &apps);
+    let operated = operator_workloads::find_operator_workloads(objects, &apps);
+    add_operator_workloads(&mut apps, operated);
+    let lookup = ObjectIndex::new(objects);
     for app in &mut apps {
-        head(app);
-        pod::rows(app, &lookup);
-        mesh::rows(app, &lookup, cluster.version.as_ref().map(|version| version.value));
-        rollout::rows(app);
-        volumes::rows(app, &lookup);
-        protection::rows(app);
+        add_kind_rows(app);
+        pod::add_pod_spec_rows(app, &lookup);
+        mesh::add_sidecar_row(app, &lookup, cluster.version.as_ref().map(|version| version.value));
+        rollout::add_rollout_rows(app);
+        volumes::add_volume_rows(app, &lookup);
+        eviction_annotations::add_eviction_rows(app);
     }
-    let services = services::services(objects, &mut apps, &lookup);
-    scaling::rows(&mut apps, &services, objects, &mut general.lost);
-    let budgets = budgets::rows(&mut apps, objects, &mut general, &mut |at, text| {
+    let services = services::resolve_services(objects, &mut apps, &lookup);
+    scaling::apply_autoscalers(&mut apps, &services, objects, &mut general.lost);
+    let budgets = pdbs::import_pdbs(&mut apps, objects, &mut general, &mut |at, text| {
         messages.push(Message::warning(code::DOUBTFUL, place(at), text))
     });
-    let context = entries::Context { objects, lookup: &lookup, cloud: clouds::detect(&lookup, plan.strategy) };
-    let mut needs_clients = entries::rows(&mut apps, &services, &context, &mut general);
-    let facts = plan.facts.map(|facts| Matched::new(facts, &apps, &mut messages));
-    needs_clients |= facts.as_ref().is_some_and(|facts| facts.client_rows(&mut apps, &mut messages));
-    fields::report(objects, &mut apps, &services, &mut general);
-    apps.iter_mut().for_each(probes::rows);
-    role_evidence::rows(&mut apps, &services, &lookup);
-    let context = termination::Context { lookup: &lookup, version: plan::from(&cluster, plan).value, place };
-    messages.extend(termination::rows(&mut apps, &services, &context));
-    facts.iter().for_each(|facts| facts.process_rows(&mut apps, &mut messages));
-    let webhooks = webhooks::tables(objects, &apps, &services, &mut general.lost);
+    let context = ClientContext { objects, lookup: &lookup, cloud: clouds::detect_cloud(&lookup, plan.strategy) };
+    let mut needs_clients = clients::add_client_rows(&mut apps, &services, &context, &mut general);
+    let facts = plan.facts.map(|facts| MatchedFacts::new(facts, &apps, &mut messages));
+    needs_clients |= facts.as_ref().is_some_and(|facts| facts.apply_client_facts(&mut apps, &mut messages));
+    fields::report_unsupported(objects, &mut apps, &services, &mut general);
+    apps.iter_mut().for_each(probes::add_probe_rows);
+    role_evidence::add_role_rows(&mut apps, &services, &lookup);
+    let context = TerminationContext { lookup: &lookup, version: start_version(&cluster, plan).value, place };
+    messages.extend(termination::add_termination_rows(&mut apps, &services, &context));
+    facts.iter().for_each(|facts| facts.apply_process_facts(&mut apps, &mut messages));
+    let webhooks = webhooks::webhook_tables(objects, &apps, &services, &mut general.lost);
     let runs_on_masters = cluster.masters.as_ref().is_some_and(|masters| masters.schedulable.is_some());
-    room::fill(&mut cluster.pools, &apps, runs_on_masters);
-    machines::karpenter_settings(&mut cluster.pools, objects);
-    let strategy = plan::strategy(&mut cluster, plan);
-    let inventory = Inventory::of(&cluster, &apps, plan::from(&cluster, plan).value);
-    let quotas = quotas::tables(objects, &apps, &mut general.gaps);
-    affinity::rows(&mut apps, objects, &inventory);
+    node_sizing::estimate_node_pools(&mut cluster.pools, &apps, runs_on_masters);
+    cluster::karpenter_settings(&mut cluster.pools, objects);
+    let strategy = upgrade_plan::strategy_table(&mut cluster, plan);
+    let inventory = NodeInventory::of(&cluster, &apps, start_version(&cluster, plan).value);
+    let quotas = quotas::quota_tables(objects, &apps, &mut general.gaps);
+    affinity::add_affinity_rows(&mut apps, objects, &inventory);
     for app in &mut apps {
-        placement::rows(app, &inventory);
+        placement::add_placement_rows(app, &inventory);
         let has_quota = quotas.binary_search_by_key(&app.object.namespace, |(namespace, _)| namespace).is_ok();
-        live::rows(app, &inventory, has_quota);
-        replicas(app);
+        live::add_initial_pods(app, &inventory, has_quota);
+        insert_replicas_row(app);
     }
-    messages.extend(without_traffic(&apps));
+    messages.extend(no_traffic_warning(&apps));
     let workers = cluster.pools.iter().filter_map(|pool| Some(pool.count.as_ref()?.value)).sum::<u32>();
     let machines = workers + cluster.masters.as_ref().map_or(0, |masters| masters.count.value);
-    let mut tables = vec![plan::head(&cluster), whole(&cluster, plan, &inventory, general)];
+    let mut tables = vec![upgrade_plan::top_level_table(&cluster), cluster_table(&cluster, plan, &inventory, general)];
     tables.extend(cluster.pools.iter().map(|pool| pool_table(pool, &inventory, !cluster.actors.is_empty())));
-    tables.extend(needs_clients.then(clients));
+    tables.extend(needs_clients.then(client_pool_table));
     let count = apps.len();
-    let version = plan::from(&cluster, plan).value;
-    inspect(&Resolved { objects, lookup: &lookup, apps: &apps, services: &services, budgets: &budgets, version });
-    let workloads = workload::records(&apps, &services);
+    let version = start_version(&cluster, plan).value;
+    inspect(&ResolvedInput { objects, lookup: &lookup, apps: &apps, services: &services, budgets: &budgets, version });
+    let workloads = workload::describe_workloads(&apps, &services);
     let places = apps.iter().map(|app| (app.name.clone(), place(app.object.at))).collect();
     let names = apps.iter().map(|app| format!("{}/{}", app.object.namespace, app.object.name)).collect();
     tables.extend(apps.into_iter().map(|app| app.table));
     tables.extend(budgets.into_iter().chain(quotas.into_iter().map(|(_, table)| table)).chain(webhooks));
     tables.append(&mut cluster.actors);
     tables.push(strategy);
-    Composed { tables, messages, apps: count, machines, workloads, places, names, version }
+    ScenarioTables { tables, messages, apps: count, machines, workloads, places, names, version }
 }
 
 /// Returns a warning if there are workloads but no workload has simulated clients.
-fn without_traffic(apps: &[App<'_>]) -> Option<Message> {
+fn no_traffic_warning(apps: &[App<'_>]) -> Option<Message> {
     let has_traffic = apps.iter().any(|app| app.table.rows.iter().any(|row| row.key.starts_with("traffic.")));
     let text = "no workload receives traffic from a load balancer, an Ingress or another workload, so the simulation \
         cannot detect dropped requests";
     let help = "include your Service and Ingress manifests, or add `traffic` to an `[app.NAME]` table in the scenario";
-    (!apps.is_empty() && !has_traffic).then(|| Message::warning(code::DOUBTFUL, "", text).help(help))
+    (!apps.is_empty() && !has_traffic).then(|| Message::warning(code::DOUBTFUL, "", text).with_help(help))
 }
 
 /// Appends the workloads that stand for operators' custom resources, and gives each a unique name.
-fn add<'a>(apps: &mut Vec<App<'a>>, more: Vec<App<'a>>) {
-    let mut names = super::naming::Names::without(&apps.iter().map(|app| app.name.as_str()).collect::<Vec<_>>());
+fn add_operator_workloads<'a>(apps: &mut Vec<App<'a>>, more: Vec<App<'a>>) {
+    let mut names =
+        super::naming::UniqueNames::with_reserved(&apps.iter().map(|app| app.name.as_str()).collect::<Vec<_>>());
     for mut app in more {
         let kind = format!("{}-{}", app.object.word.to_lowercase(), app.object.name);
-        app.name = names.give(&[&kind]);
+        app.name = names.allocate(&[&kind]);
         app.table = Table::new(format!("[app.{}]", app.name));
         app.table.object = Some(format!("{} {}/{}", app.object.word, app.object.namespace, app.object.name));
         apps.push(app);
     }
 }
 
-fn head(app: &mut App<'_>) {
-    if app.shape != Shape::Deployment {
-        let spot = app.object.at.get("kind").unwrap_or(app.object.at).spot();
-        app.table.taken("kind", quoted(app.shape.word()), spot);
+fn add_kind_rows(app: &mut App<'_>) {
+    if app.shape != WorkloadKind::Deployment {
+        let spot = app.object.at.get("kind").unwrap_or(app.object.at).location();
+        app.table.add_from_input("kind", toml_string(app.shape.as_str()), spot);
     }
-    addon(app);
+    add_network_addon_row(app);
 }
 
 /// Sets `addon` on the DaemonSets that a node's networking depends on: kube-proxy and well-known CNI plugins.
-fn addon(app: &mut App<'_>) {
-    const PLUGINS: [&str; 11] = [
+fn add_network_addon_row(app: &mut App<'_>) {
+    const CNI_PLUGINS: [&str; 11] = [
         "calico-node",
         "canal",
         "cilium",
@@ -147,67 +151,67 @@ fn addon(app: &mut App<'_>) {
         "kindnet",
         "ovnkube-node",
     ];
-    let (name, is_daemon) = (app.object.name, app.shape == Shape::DaemonSet);
-    let on_host = app.pod.is_set("hostNetwork");
-    let spot = app.object.at.get("metadata.name").unwrap_or(app.object.at).spot();
+    let (name, is_daemon) = (app.object.name, app.shape == WorkloadKind::DaemonSet);
+    let on_host = app.pod.is_true_at("hostNetwork");
+    let spot = app.object.at.get("metadata.name").unwrap_or(app.object.at).location();
     let everywhere =
-        app.pod.list("tolerations").any(|at| at.text_at("operator") == Some("Exists") && at.key("key").is_none());
+        app.pod.items_at("tolerations").any(|at| at.text_at("operator") == Some("Exists") && at.field("key").is_none());
     if is_daemon && on_host && name == "kube-proxy" {
-        app.table.taken("addon", "\"kube-proxy\"", spot);
-    } else if is_daemon && on_host && everywhere && PLUGINS.contains(&name) {
-        app.table.taken("addon", "\"cni\"", spot);
+        app.table.add_from_input("addon", "\"kube-proxy\"", spot);
+    } else if is_daemon && on_host && everywhere && CNI_PLUGINS.contains(&name) {
+        app.table.add_from_input("addon", "\"cni\"", spot);
     }
 }
 
 /// Inserts `replicas` at the top of the workload's table. Call this function last, because an autoscaler can change the
 /// count.
-fn replicas(app: &mut App<'_>) {
-    if app.shape == Shape::DaemonSet {
+fn insert_replicas_row(app: &mut App<'_>) {
+    if app.shape == WorkloadKind::DaemonSet {
         return;
     }
-    let (after, mut table) = (usize::from(app.table.has("kind")), Table::new(""));
-    table.known("replicas", &app.replicas);
+    let (after, mut table) = (usize::from(app.table.has_key("kind")), Table::new(""));
+    table.add_sourced("replicas", &app.replicas);
     app.table.rows.splice(after..after, table.rows);
 }
 
-fn whole(cluster: &Cluster, plan: &Plan<'_>, inventory: &Inventory, mut table: Table) -> Table {
-    plan::versions(&mut table, cluster, plan);
+fn cluster_table(cluster: &Cluster, plan: &UpgradeRequest<'_>, inventory: &NodeInventory, mut table: Table) -> Table {
+    upgrade_plan::add_version_rows(&mut table, cluster, plan);
     match &cluster.masters {
         Some(masters) => {
-            table.known(
+            table.add_sourced(
                 "control_plane.replicas",
-                &Known { value: masters.count.value.clamp(1, 9), origin: masters.count.origin.clone() },
+                &Sourced { value: masters.count.value.clamp(1, 9), origin: masters.count.origin.clone() },
             );
             if let Some(zones) = &masters.zones {
-                table.known(
+                table.add_sourced(
                     "control_plane.zones",
-                    &Known { value: zones.value.clamp(1, 9), origin: zones.origin.clone() },
+                    &Sourced { value: zones.value.clamp(1, 9), origin: zones.origin.clone() },
                 );
             }
             if let Some(size) = &masters.schedulable {
-                table.taken("control_plane.schedulable", true, size.spot);
-                table.known("control_plane.cpu", &size.cpu);
-                table.known("control_plane.memory", &size.memory);
+                table.add_from_input("control_plane.schedulable", true, size.spot);
+                table.add_sourced("control_plane.cpu", &size.cpu);
+                table.add_sourced("control_plane.memory", &size.memory);
             }
         }
-        None => table.guessed(
+        None => table.add_assumed(
             "control_plane.replicas",
             3,
             "managed control plane (no control-plane nodes found in the input)",
         ),
     }
-    inventory.control_plane_rows(cluster, &mut table);
-    table.guessed("allow_pending_pods", true, "a pod that fits on no node stays Pending, as in Kubernetes");
+    inventory.add_control_plane_rows(cluster, &mut table);
+    table.add_assumed("allow_pending_pods", true, "a pod that fits on no node stays Pending, as in Kubernetes");
     table.rows.extend(cluster.settings.iter().cloned());
     table
 }
 
-fn pool_table(pool: &Pool, inventory: &Inventory, scales: bool) -> Table {
+fn pool_table(pool: &NodePool, inventory: &NodeInventory, scales: bool) -> Table {
     let mut table = Table::new("[[node_pool]]");
-    table.row(
+    table.add_row(
         "name",
-        quoted(&pool.name),
-        pool.named.map_or_else(|| Origin::guess("no node pool found in the input"), Origin::Taken),
+        toml_string(&pool.name),
+        pool.named.map_or_else(|| Origin::assumed("no node pool found in the input"), Origin::Taken),
     );
     let rows = [
         ("count", &pool.count),
@@ -218,16 +222,16 @@ fn pool_table(pool: &Pool, inventory: &Inventory, scales: bool) -> Table {
     ];
     for (key, known) in rows {
         if let Some(known) = known {
-            table.known(key, known);
+            table.add_sourced(key, known);
         }
     }
     if let Some((least, most, spot)) = pool.range.filter(|_| scales) {
-        table.taken("min_size", least, spot);
-        table.taken("max_size", most, spot);
+        table.add_from_input("min_size", least, spot);
+        table.add_from_input("max_size", most, spot);
     }
-    inventory.pool_rows(pool, &mut table);
+    inventory.add_pool_rows(pool, &mut table);
     if let Some(spot) = pool.unbalanced {
-        table.taken("in_load_balancer", false, spot);
+        table.add_from_input("in_load_balancer", false, spot);
     }
     table.rows.extend(pool.rows.iter().cloned());
     table.lost.clone_from(&pool.lost);
@@ -236,7 +240,7 @@ fn pool_table(pool: &Pool, inventory: &Inventory, scales: bool) -> Table {
 }
 
 /// Builds the node pool that hosts the simulated in-cluster clients. The upgrade does not touch this pool.
-fn clients() -> Table {
+fn client_pool_table() -> Table {
     let mut table = Table::new("[[node_pool]]");
     for (key, value, reason) in [
         ("name", "\"clients\"", "an extra node pool hosts the simulated in-cluster clients"),
@@ -245,7 +249,7 @@ fn clients() -> Table {
         ("runs_apps", "false", "the nodes that host simulated clients run no workloads"),
         ("in_load_balancer", "false", "the nodes that host simulated clients are not load balancer targets"),
     ] {
-        table.guessed(key, value, reason);
+        table.add_assumed(key, value, reason);
     }
     table
 }

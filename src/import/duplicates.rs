@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::kinds::Kind;
-use super::kustomize::Role;
+use super::kustomize::FileRole;
 use super::message::{Message, code};
-use super::node::{At, Value};
 use super::objects::Object;
 use super::read::Files;
+use super::tree::{YamlRef, YamlValue};
 use crate::base::CollectMap;
 use crate::config::code as config_code;
 
@@ -17,7 +17,7 @@ use crate::config::code as config_code;
 const VOLATILE_FIELDS: [&str; 3] = ["resourceVersion", "lastHeartbeatTime", "managedFields"];
 
 /// Keeps one definition of each object. Objects with the same [`Object::identity`] must be adjacent.
-pub(super) fn merge(objects: &mut Vec<Object<'_>>, files: &Files) -> Vec<Message> {
+pub(super) fn merge_duplicates(objects: &mut Vec<Object<'_>>, files: &Files) -> Vec<Message> {
     let (mut kept, mut messages) = (Vec::new(), Vec::new());
     for copies in objects.chunk_by(|a, b| a.identity() == b.identity()) {
         // Objects without a name are distinct, except that a cluster has only one kubeadm ClusterConfiguration.
@@ -28,9 +28,9 @@ pub(super) fn merge(objects: &mut Vec<Object<'_>>, files: &Files) -> Vec<Message
         // An unbuilt kustomization may rename its objects, so definitions conflict only within one overlay.
         let mut by_overlay: BTreeMap<Option<&Path>, &Object<'_>> = BTreeMap::new();
         for copy in copies {
-            let first = *by_overlay.entry(overlay(copy, files)).or_insert(copy);
+            let first = *by_overlay.entry(overlay_directory(copy, files)).or_insert(copy);
             if !is_same_definition(first, copy) {
-                messages.push(conflict(first, copy, files));
+                messages.push(conflict_message(first, copy, files));
             }
         }
         let mut definitions = by_overlay.into_values();
@@ -38,10 +38,10 @@ pub(super) fn merge(objects: &mut Vec<Object<'_>>, files: &Files) -> Vec<Message
         for other in definitions.filter(|other| !is_same_definition(used, other)) {
             let text = format!(
                 "skipped this kustomize variant of {}; using the definition at {}",
-                other.title(),
-                files.place(used.at)
+                other.display_name(),
+                files.format_location(used.at)
             );
-            messages.push(Message::warning(code::DOUBTFUL, files.place(other.at), text));
+            messages.push(Message::warning(code::DOUBTFUL, files.format_location(other.at), text));
         }
         kept.push(*used);
     }
@@ -49,27 +49,27 @@ pub(super) fn merge(objects: &mut Vec<Object<'_>>, files: &Files) -> Vec<Message
     messages
 }
 
-fn overlay<'f>(object: &Object<'_>, files: &'f Files) -> Option<&'f Path> {
-    match files.role(object.at) {
-        Role::Overlaid { folder, .. } => Some(folder),
-        Role::Standalone | Role::Patch | Role::Advice => None,
+fn overlay_directory<'f>(object: &Object<'_>, files: &'f Files) -> Option<&'f Path> {
+    match files.kustomize_role(object.at) {
+        FileRole::Overlaid { folder, .. } => Some(folder),
+        FileRole::Standalone | FileRole::Patch | FileRole::Advice => None,
     }
 }
 
-fn conflict(first: &Object<'_>, second: &Object<'_>, files: &Files) -> Message {
-    let place = files.place(second.at);
-    let text = format!("{} has a different definition at {}", second.title(), files.place(first.at));
+fn conflict_message(first: &Object<'_>, second: &Object<'_>, files: &Files) -> Message {
+    let place = files.format_location(second.at);
+    let text = format!("{} has a different definition at {}", second.display_name(), files.format_location(first.at));
     if second.kind == Kind::Idle {
         return Message::warning(config_code::DUPLICATE, place, format!("{text}; neither affects an upgrade"));
     }
     Message::error(config_code::DUPLICATE, place, text)
-        .help("pass the files of only one cluster or environment, or remove the outdated definition")
+        .with_help("pass the files of only one cluster or environment, or remove the outdated definition")
 }
 
 /// Whether two objects with the same identity agree, regardless of format, key order and quoting.
 fn is_same_definition(a: &Object<'_>, b: &Object<'_>) -> bool {
     // The items of a typed list omit `apiVersion` and `kind`, and a manifest may omit the default namespace.
-    let same_metadata = match (a.at.key("metadata"), b.at.key("metadata")) {
+    let same_metadata = match (a.at.field("metadata"), b.at.field("metadata")) {
         (Some(a), Some(b)) => same_fields(a, b, &["namespace"]),
         (a, b) => a.is_none() && b.is_none(),
     };
@@ -77,23 +77,23 @@ fn is_same_definition(a: &Object<'_>, b: &Object<'_>) -> bool {
         || a.api == b.api && same_metadata && same_fields(a.at, b.at, &["apiVersion", "kind", "metadata"])
 }
 
-fn same_fields(a: At<'_>, b: At<'_>, ignored: &[&str]) -> bool {
+fn same_fields(a: YamlRef<'_>, b: YamlRef<'_>, ignored: &[&str]) -> bool {
     let (a, b) = (sorted_fields(a, ignored), sorted_fields(b, ignored));
     a.len() == b.len() && a.iter().zip(&b).all(|(a, b)| a.0 == b.0 && same_value(*a.1, *b.1))
 }
 
-fn sorted_fields<'a>(at: At<'a>, ignored: &[&str]) -> BTreeMap<&'a str, At<'a>> {
+fn sorted_fields<'a>(at: YamlRef<'a>, ignored: &[&str]) -> BTreeMap<&'a str, YamlRef<'a>> {
     let is_compared = |key: &str| !ignored.contains(&key) && !VOLATILE_FIELDS.contains(&key);
     at.entries().filter(|(key, value)| is_compared(key) && !value.node.is_null()).collect_map()
 }
 
-fn same_value(a: At<'_>, b: At<'_>) -> bool {
+fn same_value(a: YamlRef<'_>, b: YamlRef<'_>) -> bool {
     match (&a.node.value, &b.node.value) {
-        (Value::Scalar { .. }, Value::Scalar { .. }) => a.text() == b.text(),
-        (Value::List(left), Value::List(right)) => {
+        (YamlValue::Scalar { .. }, YamlValue::Scalar { .. }) => a.text() == b.text(),
+        (YamlValue::List(left), YamlValue::List(right)) => {
             left.len() == right.len() && a.items().zip(b.items()).all(|(a, b)| same_value(a, b))
         }
-        (Value::Map(_), Value::Map(_)) => same_fields(a, b, &[]),
-        (Value::Scalar { .. } | Value::List(_) | Value::Map(_), _) => false,
+        (YamlValue::Map(_), YamlValue::Map(_)) => same_fields(a, b, &[]),
+        (YamlValue::Scalar { .. } | YamlValue::List(_) | YamlValue::Map(_), _) => false,
     }
 }

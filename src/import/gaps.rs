@@ -9,14 +9,14 @@ use serde::Serialize;
 
 use super::kinds::Kind;
 use super::message::{Message, code};
-use super::node::Spot;
 use super::objects::{Object, Wanted};
-use super::page::place;
-use super::sheet::{Lost, Table, quoted};
+use super::tables::{Table, UnsupportedField, toml_string};
+use super::toml_output::format_location;
+use super::tree::Location;
 
 /// What a gap (unsimulated input) in a Kubernetes object is about. Determines the prefix of the gap's id.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Topic<'a> {
+pub(super) enum GapSubject<'a> {
     /// An unsupported field with this name.
     Field(&'a str),
     /// A custom resource whose pods are not in the input.
@@ -29,10 +29,10 @@ pub(super) enum Topic<'a> {
 
 const NO_PODS: &str = "no-pods";
 
-/// A part of the input that is not simulated and could hide a violation. `L` is its location: a [`Spot`] while the
+/// A part of the input that is not simulated and could hide a violation. `L` is its location: a [`Location`] while the
 /// scenario is built, and an optional `FILE:LINE` in the output.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(super) struct Gap<L = Spot> {
+pub(super) struct Gap<L = Location> {
     pub(super) id: String,
     pub(super) message: String,
     pub(super) fix: String,
@@ -40,11 +40,11 @@ pub(super) struct Gap<L = Spot> {
 }
 
 /// A gap (unsimulated input) whose location is formatted for output.
-pub(super) type Reported = Gap<Option<String>>;
+pub(super) type ReportedGap = Gap<Option<String>>;
 
 impl Gap {
     /// Creates a gap (unsimulated input) located at the start of `object`.
-    pub(super) fn of(topic: Topic<'_>, object: &Object<'_>, message: String, fix: &str) -> Gap {
+    pub(super) fn in_object(topic: GapSubject<'_>, object: &Object<'_>, message: String, fix: &str) -> Gap {
         let name = if object.kind == Kind::Node {
             "nodes".to_owned()
         } else if matches!(object.kind, Kind::Namespace | Kind::Webhooks) {
@@ -53,28 +53,28 @@ impl Gap {
             format!("{}/{}", object.namespace, object.name)
         };
         let id = match topic {
-            Topic::Field(field) => format!("field:{name}:{field}"),
-            Topic::Operator => format!("operator:{name}:{}", object.word),
-            Topic::Gateway => format!("gateway:{name}"),
-            Topic::NoPods { namespace, service } => format!("{NO_PODS}:{namespace}/{service}"),
+            GapSubject::Field(field) => format!("field:{name}:{field}"),
+            GapSubject::Operator => format!("operator:{name}:{}", object.word),
+            GapSubject::Gateway => format!("gateway:{name}"),
+            GapSubject::NoPods { namespace, service } => format!("{NO_PODS}:{namespace}/{service}"),
         };
-        Gap { id: shell_safe(&id), message, fix: fix.to_owned(), location: object.at.spot() }
+        Gap { id: shell_safe(&id), message, fix: fix.to_owned(), location: object.at.location() }
     }
 
     /// Creates a gap (unsimulated input) for an unsupported upgrade setting of a node pool.
-    pub(super) fn of_pool(pool: &str, lost: &Lost, fix: &str) -> Gap {
+    pub(super) fn in_node_pool(pool: &str, lost: &UnsupportedField, fix: &str) -> Gap {
         let id = shell_safe(&format!("pool:{pool}:{}", lost.field.replace(' ', "-")));
         Gap { id, message: lost.reason.clone(), fix: fix.to_owned(), location: lost.spot }
     }
 
     /// Replaces the reported location, to point at a field instead of the start of its object.
-    pub(super) fn at(self, location: Spot) -> Gap {
+    pub(super) fn with_location(self, location: Location) -> Gap {
         Gap { location, ..self }
     }
 }
 
 /// Returns the prefix of the gap's id if the warning is also reported as a gap (unsimulated input).
-pub(super) fn topic_of(message: &Message) -> Option<&'static str> {
+pub(super) fn gap_id_prefix(message: &Message) -> Option<&'static str> {
     match message.code {
         code::NOT_RENDERED => Some("unrendered"),
         code::TERRAFORM => Some("terraform"),
@@ -83,10 +83,14 @@ pub(super) fn topic_of(message: &Message) -> Option<&'static str> {
     }
 }
 
-fn of_message(message: &Message) -> Option<Reported> {
-    let subject = without_position(&message.place);
+fn gap_from_warning(message: &Message) -> Option<ReportedGap> {
+    let subject = strip_line_and_column(&message.place);
     Some(Gap {
-        id: shell_safe(&format!("{}:{}", topic_of(message)?, subject.trim_start_matches("./").trim_end_matches('/'))),
+        id: shell_safe(&format!(
+            "{}:{}",
+            gap_id_prefix(message)?,
+            subject.trim_start_matches("./").trim_end_matches('/')
+        )),
         message: message.text.clone(),
         fix: message.help.clone().unwrap_or_default(),
         // For a kind that RBAC denied, `place` holds the kind instead of a file location.
@@ -95,25 +99,31 @@ fn of_message(message: &Message) -> Option<Reported> {
 }
 
 /// Removes the line and column from `FILE:LINE:COLUMN`.
-fn without_position(place: &str) -> &str {
+fn strip_line_and_column(place: &str) -> &str {
     match place.rsplit_once(':') {
-        Some((rest, number)) if number.parse::<u32>().is_ok() => without_position(rest),
+        Some((rest, number)) if number.parse::<u32>().is_ok() => strip_line_and_column(rest),
         Some(_) | None => place,
     }
 }
 
 /// Returns the gaps (unsimulated input) of all warnings and tables, ordered by id. Gaps that share an id are merged
 /// into the first.
-pub(super) fn collect(messages: &[Message], tables: &[Table], names: &[String], wanted: &Wanted) -> Vec<Reported> {
+pub(super) fn collect_gaps(
+    messages: &[Message],
+    tables: &[Table],
+    names: &[String],
+    wanted: &Wanted,
+) -> Vec<ReportedGap> {
     // `--selector` leaves out workloads on purpose, but keeps their Services.
     let is_wanted = |gap: &&Gap| wanted.selector.is_none() || !gap.id.starts_with(NO_PODS);
     let in_objects = tables.iter().flat_map(|table| &table.gaps).filter(is_wanted).cloned();
-    let located = |Gap { id, message, fix, location }| Gap { id, message, fix, location: Some(place(location, names)) };
-    let mut by_id: BTreeMap<String, (Reported, usize)> = BTreeMap::new();
-    for gap in messages.iter().filter_map(of_message).chain(in_objects.map(located)) {
+    let located =
+        |Gap { id, message, fix, location }| Gap { id, message, fix, location: Some(format_location(location, names)) };
+    let mut by_id: BTreeMap<String, (ReportedGap, usize)> = BTreeMap::new();
+    for gap in messages.iter().filter_map(gap_from_warning).chain(in_objects.map(located)) {
         by_id.entry(gap.id.clone()).and_modify(|(_, more)| *more += 1).or_insert((gap, 0));
     }
-    let merged = |(gap, more): (Reported, usize)| match more {
+    let merged = |(gap, more): (ReportedGap, usize)| match more {
         0 => gap,
         _ => Gap { message: format!("{} (and {more} more like it)", gap.message), ..gap },
     };
@@ -121,7 +131,7 @@ pub(super) fn collect(messages: &[Message], tables: &[Table], names: &[String], 
 }
 
 /// Renders the unsimulated input as `[[gap]]` tables in TOML.
-pub(super) fn toml(gaps: &[Reported]) -> String {
+pub(super) fn render_gaps(gaps: &[ReportedGap]) -> String {
     let mut text = String::new();
     for Gap { id, message, fix, location } in gaps {
         text.push_str("\n[[gap]]\n");
@@ -129,7 +139,7 @@ pub(super) fn toml(gaps: &[Reported]) -> String {
             [("id", Some(id)), ("message", Some(message)), ("fix", Some(fix)), ("location", location.as_ref())]
         {
             if let Some(value) = value {
-                let _ = writeln!(text, "{key} = {}", quoted(value));
+                let _ = writeln!(text, "{key} = {}", toml_string(value));
             }
         }
     }

@@ -16,14 +16,14 @@ const CUSTOM_GROUPS: [(&str, &str); 3] = [
 /// Labels that Karpenter puts on its nodes. Source: karpenter `pkg/apis/v1/labels.go`.
 const KARPENTER_LABELS: [&str; 2] = ["karpenter.sh/nodepool", "karpenter.sh/provisioner-name"];
 
-const READ_CUSTOM_RESOURCES: &str = "read the cluster with --context NAME, which includes custom resources";
+const CUSTOM_RESOURCES_HELP: &str = "read the cluster with --context NAME, which includes custom resources";
 
 /// Warns about kinds that are missing from an exported file. Not needed with `--context`, which reports each kind that
 /// it could not list.
-pub(super) fn warnings(objects: &[Object<'_>]) -> Vec<Message> {
+pub(super) fn missing_kind_warnings(objects: &[Object<'_>]) -> Vec<Message> {
     let kinds: BTreeSet<Kind> = objects.iter().map(|object| object.kind).collect();
     let of_kind = |kind: Kind| objects.iter().filter(move |object| object.kind == kind);
-    let warning = |text: String, help: &str| Message::warning(code::DOUBTFUL, "", text).help(help);
+    let warning = |text: String, help: &str| Message::warning(code::DOUBTFUL, "", text).with_help(help);
     let mut found = Vec::new();
 
     // Every cluster has these kinds, and only the command from `--print-command` exports them along with pods. That
@@ -40,7 +40,7 @@ pub(super) fn warnings(objects: &[Object<'_>]) -> Vec<Message> {
     let is_karpenter_node = |node: &Object<'_>| node.labels().iter().any(|(key, _)| KARPENTER_LABELS.contains(key));
     if !kinds.contains(&Kind::NodePool) && of_kind(Kind::Node).any(is_karpenter_node) {
         let text = "the input contains Karpenter nodes but no NodePool, so the default disruption budget is assumed";
-        found.push(warning(text.to_owned(), READ_CUSTOM_RESOURCES));
+        found.push(warning(text.to_owned(), CUSTOM_RESOURCES_HELP));
     }
 
     let is_rollout = |owner: Option<(&str, &str)>| owner.is_some_and(|(kind, _)| kind == "Rollout");
@@ -48,7 +48,7 @@ pub(super) fn warnings(objects: &[Object<'_>]) -> Vec<Message> {
         && !of_kind(Kind::Deployment).any(|workload| workload.word == "Rollout")
     {
         let text = "the input contains ReplicaSets of Argo Rollouts, but no Rollout";
-        found.push(warning(text.to_owned(), READ_CUSTOM_RESOURCES));
+        found.push(warning(text.to_owned(), CUSTOM_RESOURCES_HELP));
     }
 
     // The API server registers an APIService for each group of custom resources.
@@ -56,7 +56,7 @@ pub(super) fn warnings(objects: &[Object<'_>]) -> Vec<Message> {
         let is_served = of_kind(Kind::ApiService).any(|service| service.at.text_at("spec.group") == Some(group));
         if is_served && !objects.iter().any(|object| object.api.split('/').next() == Some(group)) {
             let text = format!("the cluster serves {group}, but the input contains no {missing}");
-            found.push(warning(text, READ_CUSTOM_RESOURCES));
+            found.push(warning(text, CUSTOM_RESOURCES_HELP));
         }
     }
     found
@@ -65,32 +65,36 @@ pub(super) fn warnings(objects: &[Object<'_>]) -> Vec<Message> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::import::objects::{Wanted, objects};
+    use crate::import::objects::{Wanted, selected_objects};
     use crate::import::read::Files;
 
     const POD: &str = "{apiVersion: v1, kind: Pod, metadata: {name: p}, spec: {containers: [{name: c, image: i}]}, \
                        status: {phase: Running}}";
-    const PRIORITY: &str = "{apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: {name: c}, value: 1}";
+    const PRIORITY_CLASS: &str =
+        "{apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: {name: c}, value: 1}";
 
     fn api_service(group: &str) -> String {
         let head = "apiVersion: apiregistration.k8s.io/v1, kind: APIService";
         format!("{{{head}, metadata: {{name: v1.{group}}}, spec: {{group: {group}}}}}")
     }
 
-    fn texts(items: &[&str]) -> String {
+    fn warning_texts(items: &[&str]) -> String {
         let list = format!("apiVersion: v1\nkind: List\nitems: [{}]\n", items.join(", "));
         let files = Files::of_text("dump.yaml", &list).unwrap();
-        warnings(&objects(&files, &Wanted::default())).into_iter().map(|warning| warning.text).collect()
+        missing_kind_warnings(&selected_objects(&files, &Wanted::default()))
+            .into_iter()
+            .map(|warning| warning.text)
+            .collect()
     }
 
     #[test]
     fn missing_pdbs_are_reported_only_if_the_export_did_not_ask_for_them() {
-        assert!(texts(&[POD]).contains("no PodDisruptionBudgets"));
-        assert_eq!(texts(&[POD, PRIORITY, &api_service("apps")]), "");
+        assert!(warning_texts(&[POD]).contains("no PodDisruptionBudgets"));
+        assert_eq!(warning_texts(&[POD, PRIORITY_CLASS, &api_service("apps")]), "");
     }
 
     #[test]
-    fn custom_resources_that_the_dump_points_to_are_asked_for() {
+    fn missing_custom_resources_are_reported_if_the_dump_shows_they_are_in_use() {
         let node = "{apiVersion: v1, kind: Node, metadata: {name: n, labels: {karpenter.sh/nodepool: a}}}";
         let pool = "{apiVersion: karpenter.sh/v1, kind: NodePool, metadata: {name: a}}";
         let gateway_api = api_service("gateway.networking.k8s.io");
@@ -101,8 +105,8 @@ mod tests {
         for (sign, custom, asked) in
             [(node, pool, "no NodePool"), (&gateway_api, route, "no Gateway API routes"), (set, rollout, "no Rollout")]
         {
-            assert!(texts(&[sign]).contains(asked), "{asked}");
-            assert_eq!(texts(&[sign, custom]), "");
+            assert!(warning_texts(&[sign]).contains(asked), "{asked}");
+            assert_eq!(warning_texts(&[sign, custom]), "");
         }
     }
 }

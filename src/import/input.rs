@@ -8,7 +8,7 @@ use std::sync::atomic::AtomicBool;
 use super::message::Unusable;
 use super::pattern::Pattern;
 use super::read::Files;
-use super::render::Renderable;
+use super::render::RenderableDir;
 use super::{facts, live};
 
 /// The sources that an import reads its objects from.
@@ -36,12 +36,12 @@ impl Input {
     pub fn read(&self, stdin: &mut dyn Read, stop: &AtomicBool) -> Result<Files, Unusable> {
         let facts_file = match &self.facts {
             Some(path) => Some(path.clone()),
-            None => facts::discover(&self.paths, &self.exclude)?,
+            None => facts::find_facts_file(&self.paths, &self.exclude)?,
         };
         let is_facts = |path: &PathBuf| facts::is_facts_file(path) || self.facts.as_ref() == Some(path);
         let (mut plain, mut renderable, mut seen) = (Vec::new(), Vec::new(), BTreeSet::new());
         for path in self.paths.iter().filter(|path| !is_facts(path) && seen.insert(*path)) {
-            match self.render.then(|| Renderable::at(path)).flatten() {
+            match self.render.then(|| RenderableDir::detect(path)).flatten() {
                 Some(directory) => renderable.push(directory),
                 None => plain.push(path.clone()),
             }
@@ -49,21 +49,23 @@ impl Input {
         let mut files = Files::read_unchecked(&plain, stdin, &self.exclude);
         for directory in renderable {
             match directory.render(stop) {
-                Ok(manifests) => files.bytes(directory.output_name(), manifests, true),
+                Ok(manifests) => files.parse_bytes(directory.output_name(), manifests, true),
                 Err(error) => files.messages.push(error),
             }
         }
-        if let Some(Err(error)) = self.context.as_ref().map(|context| live::read(context, &mut files, stop)) {
+        if let Some(Err(error)) =
+            self.context.as_ref().map(|context| live::read_live_cluster(context, &mut files, stop))
+        {
             files.messages.push(error);
         }
         match facts_file {
-            Some(path) => facts::read(files.checked(), &path),
-            None => files.checked(),
+            Some(path) => facts::read_facts_file(files.validate(), &path),
+            None => files.validate(),
         }
     }
 
     /// Whether any of the paths is a kustomization or a Helm chart, which `render` applies to.
     pub fn has_renderable_path(&self) -> bool {
-        self.paths.iter().any(|path| Renderable::at(path).is_some())
+        self.paths.iter().any(|path| RenderableDir::detect(path).is_some())
     }
 }

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use super::apps::{App, affinity, placement};
-use super::machines::{Cluster, LiveNode, Pool};
-use super::sheet::{Origin, Table, list, quoted};
+use super::cluster::{Cluster, LiveNode, NodePool};
+use super::tables::{Origin, Table, toml_array, toml_string};
 use crate::base::Version;
 use crate::config::printed::printed_key;
-use crate::config::selector::{HOSTNAME, Selector, ZONE};
-use crate::config::taint::{CONTROL_PLANE, Taint, Toleration};
+use crate::config::selector::{HOSTNAME_LABEL, Selector, ZONE_LABEL};
+use crate::config::taint::{CONTROL_PLANE_TAINT_KEY, Taint, Toleration};
 
 /// The most control-plane nodes that a scenario can have.
 const CONTROL_PLANE_MAX: usize = 9;
@@ -16,7 +16,7 @@ const CONTROL_PLANE_MAX: usize = 9;
 type Labels = [(String, String)];
 
 /// The node names, labels and taints that scheduling constraints are resolved against.
-pub(super) struct Inventory {
+pub(super) struct NodeInventory {
     /// Whether the labels come from Node objects, so that a missing label is known to be absent.
     pub(super) has_real_labels: bool,
     pub(super) all_have_zones: bool,
@@ -25,33 +25,33 @@ pub(super) struct Inventory {
     pub(super) taints: BTreeSet<Taint>,
     /// The label keys that some workload's constraints refer to. Only these labels are written to the scenario.
     used_keys: BTreeSet<String>,
-    pools: Vec<PoolTraits>,
+    pools: Vec<PoolLabelsAndTaints>,
     /// The control plane's version before the upgrade.
     version: Version,
 }
 
 /// The labels and taints that all nodes of a node pool share.
-struct PoolTraits {
+struct PoolLabelsAndTaints {
     labels: Vec<(String, String)>,
     taints: Vec<Taint>,
 }
 
-impl Inventory {
-    pub(super) fn of(cluster: &Cluster, apps: &[App<'_>], version: Version) -> Inventory {
+impl NodeInventory {
+    pub(super) fn of(cluster: &Cluster, apps: &[App<'_>], version: Version) -> NodeInventory {
         let control_plane = || cluster.master_nodes.iter().take(CONTROL_PLANE_MAX);
         let nodes = || control_plane().chain(cluster.pools.iter().flat_map(|pool| &pool.nodes));
         let mut taints: BTreeSet<Taint> = nodes().flat_map(|node| &node.taints).cloned().collect();
         taints.extend(cluster.pools.iter().flat_map(|pool| &pool.taints).cloned());
         if cluster.master_nodes.is_empty() && cluster.masters.as_ref().is_some_and(|it| it.schedulable.is_none()) {
-            taints.insert(Taint::new(CONTROL_PLANE, "NoSchedule"));
+            taints.insert(Taint::new(CONTROL_PLANE_TAINT_KEY, "NoSchedule"));
         }
-        taints.retain(Taint::keeps_away);
+        taints.retain(Taint::blocks_scheduling);
         let mut used_keys = BTreeSet::new();
         for app in apps {
-            used_keys.extend(placement::terms_of(app).iter().flat_map(Selector::keys).map(str::to_owned));
+            used_keys.extend(placement::workload_node_terms(app).iter().flat_map(Selector::keys).map(str::to_owned));
             used_keys.extend(affinity::topology_keys(app.pod).map(str::to_owned));
         }
-        Inventory {
+        NodeInventory {
             has_real_labels: nodes().next().is_some()
                 && nodes().all(|node| node.is_described)
                 && cluster.pools.iter().all(|pool| !pool.nodes.is_empty()),
@@ -62,69 +62,82 @@ impl Inventory {
             pools: cluster
                 .pools
                 .iter()
-                .map(|it| PoolTraits { labels: it.labels.clone().unwrap_or_default(), taints: it.taints.clone() })
+                .map(|it| PoolLabelsAndTaints {
+                    labels: it.labels.clone().unwrap_or_default(),
+                    taints: it.taints.clone(),
+                })
                 .collect(),
             version,
         }
     }
 
     /// Whether the input shows which nodes have the label `key`.
-    pub(super) fn knows(&self, key: &str) -> bool {
+    pub(super) fn knows_label(&self, key: &str) -> bool {
         self.has_real_labels || self.pools.iter().any(|pool| pool.labels.iter().any(|(name, _)| name == key))
     }
 
     /// Whether the labels and taints of some node pool allow a pod with these node selector terms and tolerations. True
     /// if there are no node pools, because the control-plane nodes then run the pods.
-    pub(super) fn admits(&self, terms: &[Selector], tolerations: &[Toleration]) -> bool {
-        let admits = |PoolTraits { labels, taints }: &PoolTraits| {
+    pub(super) fn any_pool_admits(&self, terms: &[Selector], tolerations: &[Toleration]) -> bool {
+        let admits = |PoolLabelsAndTaints { labels, taints }: &PoolLabelsAndTaints| {
             let labels: Vec<(&str, &str)> = labels.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
             (terms.is_empty() || terms.iter().any(|term| term.fits(&labels)))
-                && taints.iter().all(|taint| taint.admits(tolerations))
+                && taints.iter().all(|taint| taint.allows_scheduling(tolerations))
         };
         self.pools.is_empty() || self.pools.iter().any(admits)
     }
 
     /// Sets `labels`, `taints` and `nodes` in a node pool's table.
-    pub(super) fn pool_rows(&self, pool: &Pool, table: &mut Table) {
-        let origin = || pool.named.map_or_else(|| Origin::guess("the input has no Nodes"), Origin::Taken);
+    pub(super) fn add_pool_rows(&self, pool: &NodePool, table: &mut Table) {
+        let origin = || pool.named.map_or_else(|| Origin::assumed("the input has no Nodes"), Origin::Taken);
         let labels = pool.labels.as_deref().unwrap_or_default();
-        let is_shared = |key: &str, _: &str| pool.nodes.is_empty() || key != HOSTNAME && key != ZONE;
-        self.labels(labels, is_shared).into_iter().for_each(|labels| table.row("labels", labels, origin()));
-        taints(&pool.taints, &[]).into_iter().for_each(|taints| table.row("taints", taints, origin()));
+        let is_shared = |key: &str, _: &str| pool.nodes.is_empty() || key != HOSTNAME_LABEL && key != ZONE_LABEL;
+        self.format_labels(labels, is_shared).into_iter().for_each(|labels| table.add_row("labels", labels, origin()));
+        format_taints(&pool.taints, &[]).into_iter().for_each(|taints| table.add_row("taints", taints, origin()));
         if let Some(first) = pool.nodes.first() {
-            table.taken("nodes", list(pool.nodes.iter().map(|node| self.node(node, Some(pool)))), first.spot);
+            table.add_from_input(
+                "nodes",
+                toml_array(pool.nodes.iter().map(|node| self.format_node(node, Some(pool)))),
+                first.spot,
+            );
         }
     }
 
     /// Sets the names and taints of the control-plane nodes in the `[cluster]` table.
-    pub(super) fn control_plane_rows(&self, cluster: &Cluster, table: &mut Table) {
+    pub(super) fn add_control_plane_rows(&self, cluster: &Cluster, table: &mut Table) {
         if cluster.masters.is_none() {
-            table.guessed("control_plane.hidden", true, "the input has no control-plane nodes");
+            table.add_assumed("control_plane.hidden", true, "the input has no control-plane nodes");
         }
         let nodes = &cluster.master_nodes[..cluster.master_nodes.len().min(CONTROL_PLANE_MAX)];
         let Some(first) = nodes.first() else { return };
         let mut shared = first.taints.clone();
         shared.retain(|taint| nodes.iter().all(|node| node.taints.contains(taint)));
-        table.taken("control_plane.taints", taints(&shared, &[]).unwrap_or_else(|| "[]".to_owned()), first.spot);
+        table.add_from_input(
+            "control_plane.taints",
+            format_taints(&shared, &[]).unwrap_or_else(|| "[]".to_owned()),
+            first.spot,
+        );
         let without_shared = |node: &LiveNode| {
             let taints = node.taints.iter().filter(|taint| !shared.contains(taint)).cloned().collect();
-            self.node(&LiveNode { taints, version: None, ..node.clone() }, None)
+            self.format_node(&LiveNode { taints, version: None, ..node.clone() }, None)
         };
-        table.taken("control_plane.nodes", list(nodes.iter().map(without_shared)), first.spot);
+        table.add_from_input("control_plane.nodes", toml_array(nodes.iter().map(without_shared)), first.spot);
     }
 
     /// Formats a node as a TOML inline table, omitting the values that it shares with its node pool.
-    fn node(&self, node: &LiveNode, pool: Option<&Pool>) -> String {
-        let mut parts = vec![format!("name = {}", quoted(&node.name))];
-        parts.extend(node.zone.iter().map(|zone| format!("zone = {}", quoted(zone))));
+    fn format_node(&self, node: &LiveNode, pool: Option<&NodePool>) -> String {
+        let mut parts = vec![format!("name = {}", toml_string(&node.name))];
+        parts.extend(node.zone.iter().map(|zone| format!("zone = {}", toml_string(zone))));
         let shared = pool.and_then(|pool| pool.labels.as_deref()).unwrap_or_default();
         let is_own = |key: &str, value: &str| match key {
-            HOSTNAME => value != node.name,
-            ZONE => false,
+            HOSTNAME_LABEL => value != node.name,
+            ZONE_LABEL => false,
             _ => !shared.iter().any(|(name, _)| name == key),
         };
-        parts.extend(self.labels(&node.labels, is_own).map(|labels| format!("labels = {labels}")));
-        parts.extend(taints(&node.taints, pool.map_or(&[], |pool| &pool.taints)).map(|it| format!("taints = {it}")));
+        parts.extend(self.format_labels(&node.labels, is_own).map(|labels| format!("labels = {labels}")));
+        parts.extend(
+            format_taints(&node.taints, pool.map_or(&[], |pool| &pool.taints)).map(|it| format!("taints = {it}")),
+        );
         let of_pool = pool.map_or([&None; 3], |pool| [&pool.cpu, &pool.memory, &pool.max_pods]);
         let own = [("cpu", node.cpu), ("memory", node.memory), ("max_pods", node.max_pods)];
         for ((key, own), of_pool) in own.into_iter().zip(of_pool) {
@@ -139,18 +152,18 @@ impl Inventory {
     }
 
     /// Formats the labels that pass `is_wanted` and that some workload refers to as a TOML inline table.
-    fn labels(&self, labels: &Labels, is_wanted: impl Fn(&str, &str) -> bool) -> Option<String> {
+    fn format_labels(&self, labels: &Labels, is_wanted: impl Fn(&str, &str) -> bool) -> Option<String> {
         let used = labels.iter().filter(|(key, value)| self.used_keys.contains(key) && is_wanted(key, value));
         let unique: std::collections::BTreeMap<&String, &String> = used.map(|(key, value)| (key, value)).collect();
         let pairs: Vec<String> =
-            unique.iter().map(|(key, value)| format!("{} = {}", printed_key(key), quoted(value))).collect();
+            unique.iter().map(|(key, value)| format!("{} = {}", printed_key(key), toml_string(value))).collect();
         (!pairs.is_empty()).then(|| format!("{{ {} }}", pairs.join(", ")))
     }
 }
 
 /// Formats the taints that block scheduling, except those in `known`, as a TOML array.
-fn taints(taints: &[Taint], known: &[Taint]) -> Option<String> {
-    let mut own = taints.iter().filter(|taint| taint.keeps_away() && !known.contains(taint)).peekable();
+fn format_taints(taints: &[Taint], known: &[Taint]) -> Option<String> {
+    let mut own = taints.iter().filter(|taint| taint.blocks_scheduling() && !known.contains(taint)).peekable();
     own.peek()?;
-    Some(list(own.map(|taint| quoted(&taint.to_string()))))
+    Some(toml_array(own.map(|taint| toml_string(&taint.to_string()))))
 }

@@ -7,19 +7,23 @@ use std::io::{self, Read};
 
 use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 
-use super::node::Node;
-use super::yaml::{Builder, DuplicateKey, Fault, MAX_DEPTH};
+use super::tree::YamlNode;
+use super::yaml::{DuplicateKey, MAX_DEPTH, ParseError, TreeBuilder};
 
 /// Parses a text that is exactly one strict JSON value and starts on line `first_line`. Returns `None` for any other
 /// text, which is left to the YAML parser: it accepts more and has better error messages.
-pub(super) fn value(text: &str, first_line: u32, twice: &mut Vec<DuplicateKey>) -> Option<Result<Node, Fault>> {
-    let at = Place { line: Cell::new(first_line), byte: Cell::new(0) };
-    let mut reader = serde_json::Deserializer::from_reader(Counted { rest: text.as_bytes(), at: &at });
+pub(super) fn parse_json(
+    text: &str,
+    first_line: u32,
+    twice: &mut Vec<DuplicateKey>,
+) -> Option<Result<YamlNode, ParseError>> {
+    let at = ReadPosition { line: Cell::new(first_line), byte: Cell::new(0) };
+    let mut reader = serde_json::Deserializer::from_reader(PositionReader { rest: text.as_bytes(), at: &at });
     let known = twice.len();
-    let (mut builder, mut fault) = (Builder::new(first_line, twice), None);
-    let next = Next { builder: &mut builder, fault: &mut fault, at: &at, line: first_line };
+    let (mut builder, mut fault) = (TreeBuilder::new(first_line, twice), None);
+    let next = TreeVisitor { builder: &mut builder, fault: &mut fault, at: &at, line: first_line };
     let read = next.deserialize(&mut reader).and_then(|()| reader.end());
-    let value = builder.done().pop();
+    let value = builder.into_documents().pop();
     if let (Ok(()), Some(value)) = (read, value) {
         return Some(Ok(value));
     }
@@ -28,18 +32,18 @@ pub(super) fn value(text: &str, first_line: u32, twice: &mut Vec<DuplicateKey>) 
 }
 
 /// The reader's current line and byte offset.
-struct Place {
+struct ReadPosition {
     line: Cell<u32>,
     byte: Cell<usize>,
 }
 
 /// A reader that tracks its position in the text. serde_json reads one byte at a time and peeks one byte ahead.
-struct Counted<'t> {
+struct PositionReader<'t> {
     rest: &'t [u8],
-    at: &'t Place,
+    at: &'t ReadPosition,
 }
 
-impl Read for Counted<'_> {
+impl Read for PositionReader<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let one = buffer.len().min(1);
         let read = self.rest.read(&mut buffer[..one])?;
@@ -58,44 +62,47 @@ impl Read for Counted<'_> {
 }
 
 /// A serde visitor that passes the next JSON value to the tree builder.
-struct Next<'b, 't> {
-    builder: &'b mut Builder<'t>,
+struct TreeVisitor<'b, 't> {
+    builder: &'b mut TreeBuilder<'t>,
     /// Receives the builder's error, which a serde error cannot carry.
-    fault: &'b mut Option<Fault>,
-    at: &'b Place,
+    fault: &'b mut Option<ParseError>,
+    at: &'b ReadPosition,
     /// The line on which the value starts.
     line: u32,
 }
 
-impl<'t> Next<'_, 't> {
-    fn inner(&mut self) -> Next<'_, 't> {
-        Next { builder: self.builder, fault: self.fault, at: self.at, line: self.line }
+impl<'t> TreeVisitor<'_, 't> {
+    fn child_visitor(&mut self) -> TreeVisitor<'_, 't> {
+        TreeVisitor { builder: self.builder, fault: self.fault, at: self.at, line: self.line }
     }
 
-    fn give<E: Error>(&mut self, to: impl FnOnce(&mut Builder<'t>, usize) -> Result<(), Fault>) -> Result<(), E> {
+    fn with_builder<E: Error>(
+        &mut self,
+        to: impl FnOnce(&mut TreeBuilder<'t>, usize) -> Result<(), ParseError>,
+    ) -> Result<(), E> {
         to(self.builder, self.at.byte.get()).map_err(|fault| {
             *self.fault = Some(fault);
             E::custom("the JSON input exceeds an import limit")
         })
     }
 
-    fn scalar<E: Error>(mut self, text: &str, quoted: bool) -> Result<(), E> {
+    fn add_scalar<E: Error>(mut self, text: &str, quoted: bool) -> Result<(), E> {
         let line = self.line;
-        self.give(|builder, at| builder.scalar(text, quoted, (line, 0), at))
+        self.with_builder(|builder, at| builder.add_scalar(text, quoted, (line, 0), at))
     }
 
     /// Opens a list or a map. Returns `false` if the builder skips its contents.
-    fn begin<E: Error>(&mut self, is_map: bool) -> Result<bool, E> {
+    fn begin_collection<E: Error>(&mut self, is_map: bool) -> Result<bool, E> {
         if self.builder.depth() >= MAX_DEPTH {
             return Err(E::custom("the JSON input is nested too deeply"));
         }
         let line = self.line;
-        self.give(|builder, at| builder.begin(is_map, (line, 0), at))?;
+        self.with_builder(|builder, at| builder.begin_collection(is_map, (line, 0), at))?;
         Ok(!self.builder.is_skipping())
     }
 }
 
-impl<'de> DeserializeSeed<'de> for Next<'_, '_> {
+impl<'de> DeserializeSeed<'de> for TreeVisitor<'_, '_> {
     type Value = ();
 
     fn deserialize<D: Deserializer<'de>>(mut self, from: D) -> Result<(), D::Error> {
@@ -106,7 +113,7 @@ impl<'de> DeserializeSeed<'de> for Next<'_, '_> {
     }
 }
 
-impl<'de> Visitor<'de> for Next<'_, '_> {
+impl<'de> Visitor<'de> for TreeVisitor<'_, '_> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -114,23 +121,23 @@ impl<'de> Visitor<'de> for Next<'_, '_> {
     }
 
     fn visit_str<E: Error>(self, text: &str) -> Result<(), E> {
-        self.scalar(text, true)
+        self.add_scalar(text, true)
     }
 
     fn visit_unit<E: Error>(self) -> Result<(), E> {
-        self.scalar("null", false)
+        self.add_scalar("null", false)
     }
 
     fn visit_bool<E: Error>(self, is: bool) -> Result<(), E> {
-        self.scalar(if is { "true" } else { "false" }, false)
+        self.add_scalar(if is { "true" } else { "false" }, false)
     }
 
     fn visit_u64<E: Error>(self, number: u64) -> Result<(), E> {
-        self.scalar(&number.to_string(), false)
+        self.add_scalar(&number.to_string(), false)
     }
 
     fn visit_i64<E: Error>(self, number: i64) -> Result<(), E> {
-        self.scalar(&number.to_string(), false)
+        self.add_scalar(&number.to_string(), false)
     }
 
     fn visit_f64<E: Error>(self, _: f64) -> Result<(), E> {
@@ -139,49 +146,49 @@ impl<'de> Visitor<'de> for Next<'_, '_> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(mut self, mut list: A) -> Result<(), A::Error> {
-        if self.begin(false)? {
-            while list.next_element_seed(self.inner())?.is_some() {}
+        if self.begin_collection(false)? {
+            while list.next_element_seed(self.child_visitor())?.is_some() {}
         } else {
             while list.next_element::<IgnoredAny>()?.is_some() {}
         }
-        self.give(Builder::end)
+        self.with_builder(TreeBuilder::end_collection)
     }
 
     fn visit_map<A: MapAccess<'de>>(mut self, mut map: A) -> Result<(), A::Error> {
-        if self.begin(true)? {
+        if self.begin_collection(true)? {
             while let Some(key) = map.next_key::<String>()? {
-                self.inner().scalar(&key, true)?;
-                map.next_value_seed(self.inner())?;
+                self.child_visitor().add_scalar(&key, true)?;
+                map.next_value_seed(self.child_visitor())?;
             }
         } else {
             while map.next_entry::<IgnoredAny, IgnoredAny>()?.is_some() {}
         }
-        self.give(Builder::end)
+        self.with_builder(TreeBuilder::end_collection)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::import::yaml::{MAX_WIDTH, documents};
+    use crate::import::yaml::{MAX_WIDTH, parse_documents};
 
     #[test]
-    fn it_is_the_tree_that_a_parser_of_yaml_makes() {
+    fn json_parser_builds_the_same_tree_as_the_yaml_parser() {
         let text = "{\n \"a\": [1, -2,\n  true, null, \"x\\u0041\\n\"],\n \"metadata\": {\"managedFields\": [{\"a\": \
                     {}}],\n \"images\": \"x\"},\n \"e\": {}, \"a\": 3}";
         let (mut twice, mut also) = (Vec::new(), Vec::new());
-        let value = value(text, 7, &mut twice).expect("it is JSON").expect("it is small");
-        assert_eq!(vec![value], documents(text, 7, &mut also).expect("it is YAML, too"));
+        let value = parse_json(text, 7, &mut twice).expect("it is JSON").expect("it is small");
+        assert_eq!(vec![value], parse_documents(text, 7, &mut also).expect("it is YAML, too"));
         assert_eq!((twice.len(), twice), (1, also));
     }
 
     #[test]
-    fn what_only_yaml_takes_is_left_to_it_and_limits_hold() {
-        let read = |text: &str| value(text, 1, &mut Vec::new());
+    fn non_strict_json_is_left_to_the_yaml_parser_and_width_is_limited() {
+        let read = |text: &str| parse_json(text, 1, &mut Vec::new());
         for text in ["{a: 1}", "{\"a\": 1,}", "{\"a\": 1} x", "{\"a\"", "{\"version\": 1.30}", "", &"[".repeat(1000)] {
             assert!(read(text).is_none(), "{text}");
         }
         let wide = read(&format!("[{}1]", "1, ".repeat(MAX_WIDTH)));
-        assert!(matches!(wide, Some(Err(Fault::Width { .. }))));
+        assert!(matches!(wide, Some(Err(ParseError::Width { .. }))));
     }
 }

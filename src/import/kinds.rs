@@ -43,7 +43,7 @@ pub(super) enum Kind {
     Kubeadm,
     /// The configuration of a kind (Kubernetes in Docker) cluster.
     Local,
-    /// Known to be irrelevant to upgrades; see [`IRRELEVANT`].
+    /// Known to be irrelevant to upgrades; see [`IRRELEVANT_KINDS`].
     Idle,
     /// A resource from which a tool generates other objects, such as a Flux HelmRelease.
     Unrendered,
@@ -53,7 +53,7 @@ pub(super) enum Kind {
 
 impl Kind {
     /// Classifies an object by API group and kind. The group is needed because many projects define a `Cluster`.
-    pub(super) fn of(group: &str, kind: &str) -> Kind {
+    pub(super) fn classify(group: &str, kind: &str) -> Kind {
         match (group, kind) {
             ("apps" | "extensions", "Deployment") | ("argoproj.io", "Rollout") => Kind::Deployment,
             ("apps.openshift.io" | "", "DeploymentConfig") => Kind::Deployment,
@@ -88,12 +88,12 @@ impl Kind {
             ("", "Namespace") => Kind::Namespace,
             ("", "LimitRange") => Kind::LimitRange,
             ("", "ConfigMap") => Kind::ConfigMap,
-            _ => Kind::of_machines(group, kind),
+            _ => Kind::classify_infrastructure(group, kind),
         }
     }
 
     /// Classifies the kinds that define clusters and node groups, and all remaining kinds.
-    fn of_machines(group: &str, kind: &str) -> Kind {
+    fn classify_infrastructure(group: &str, kind: &str) -> Kind {
         match (group, kind) {
             ("kops.k8s.io" | "kops", "Cluster") => Kind::KopsCluster,
             ("kops.k8s.io" | "kops", "InstanceGroup") => Kind::KopsGroup,
@@ -110,7 +110,7 @@ impl Kind {
             ("helm.toolkit.fluxcd.io", "HelmRelease")
             | ("kustomize.toolkit.fluxcd.io", "Kustomization")
             | ("argoproj.io", "Application" | "ApplicationSet") => Kind::Unrendered,
-            _ if is_installer(group, kind) => Kind::Unrendered,
+            _ if is_installer_kind(group, kind) => Kind::Unrendered,
             ("kind.x-k8s.io", "Cluster") => Kind::Local,
             _ if is_irrelevant(group, kind) => Kind::Idle,
             _ => Kind::Other,
@@ -118,7 +118,7 @@ impl Kind {
     }
 
     /// Whether objects of this kind define pods or nodes, so that one such object is enough to build a scenario.
-    pub(super) const fn is_told(self) -> bool {
+    pub(super) const fn defines_pods_or_nodes(self) -> bool {
         match self {
             Kind::Deployment
             | Kind::ReplicaSet
@@ -163,7 +163,7 @@ impl Kind {
     }
 
     /// Describes how the import treats this kind, for the summary.
-    pub(super) fn said(self) -> &'static str {
+    pub(super) fn summary_text(self) -> &'static str {
         match self {
             Kind::Deployment
             | Kind::ReplicaSet
@@ -209,7 +209,7 @@ impl Kind {
 }
 
 /// Whether a kind deploys objects from a template, chart or repository, other than those of Flux and Argo CD.
-pub(super) fn is_installer(group: &str, kind: &str) -> bool {
+pub(super) fn is_installer_kind(group: &str, kind: &str) -> bool {
     matches!(
         (group, kind),
         ("template.openshift.io", "Template")
@@ -223,7 +223,7 @@ pub(super) fn is_installer(group: &str, kind: &str) -> bool {
 
 /// The kinds that cannot change the outcome of an upgrade: an API group, and its kinds or `*` for every kind in the
 /// group.
-const IRRELEVANT: [(&str, &str); 34] = [
+const IRRELEVANT_KINDS: [(&str, &str); 34] = [
     // Identity, secrets and access control.
     ("", "Secret ServiceAccount"),
     ("authentication.k8s.io", "*"),
@@ -267,7 +267,7 @@ const IRRELEVANT: [(&str, &str); 34] = [
 ];
 
 fn is_irrelevant(group: &str, kind: &str) -> bool {
-    IRRELEVANT.iter().any(|(name, kinds)| *name == group && kinds.split(' ').any(|it| it == "*" || it == kind))
+    IRRELEVANT_KINDS.iter().any(|(name, kinds)| *name == group && kinds.split(' ').any(|it| it == "*" || it == kind))
 }
 
 #[cfg(test)]
@@ -275,14 +275,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_name_in_several_groups_is_several_kinds() {
-        let cluster = |group: &str| Kind::of(group, "Cluster");
+    fn same_kind_name_is_classified_by_its_api_group() {
+        let cluster = |group: &str| Kind::classify(group, "Cluster");
         assert_eq!(cluster("kops.k8s.io"), Kind::KopsCluster);
         assert_eq!(cluster("cluster.x-k8s.io"), Kind::ClusterApi);
         assert_eq!(cluster("postgresql.cnpg.io"), Kind::Other);
-        assert_eq!(Kind::of("rbac.authorization.k8s.io", "ClusterRole"), Kind::Idle);
-        assert_eq!(Kind::of("node.k8s.io", "RuntimeClass"), Kind::Other);
-        assert_eq!(Kind::of("apps", "PodDisruptionBudget"), Kind::Other);
-        assert_eq!(Kind::of("extensions", "Deployment"), Kind::Deployment);
+        assert_eq!(Kind::classify("rbac.authorization.k8s.io", "ClusterRole"), Kind::Idle);
+        assert_eq!(Kind::classify("node.k8s.io", "RuntimeClass"), Kind::Other);
+        assert_eq!(Kind::classify("apps", "PodDisruptionBudget"), Kind::Other);
+        assert_eq!(Kind::classify("extensions", "Deployment"), Kind::Deployment);
     }
 }

@@ -5,16 +5,16 @@ use std::collections::BTreeSet;
 use std::path::{Component, Path, PathBuf};
 
 use super::message::Message;
-use super::node::{At, Value};
+use super::tree::{YamlRef, YamlValue};
 use super::unrendered;
 
 /// The first line of the kustomization that `advise --patch` writes.
 pub(super) const PATCH_HEADER: &str = "# Add this folder to `components` in your kustomization.yaml.";
 /// [`PATCH_HEADER`] as version 0.1.0 wrote it.
-const FIRST_PATCH_HEADER: &str = "# Name this folder under `components` of your kustomization.";
+const LEGACY_PATCH_HEADER: &str = "# Name this folder under `components` of your kustomization.";
 
 /// The file names that kustomize looks for in a directory.
-pub(super) const FILE_NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
+pub(super) const KUSTOMIZATION_FILE_NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 
 /// Fields that list files or directories with complete objects.
 const RESOURCE_FIELDS: [&str; 3] = ["resources", "bases", "components"];
@@ -37,22 +37,22 @@ pub(super) struct Kustomization {
 
 impl Kustomization {
     /// Interprets a document as a kustomization, if it is one. `name` and `text` are those of its file.
-    pub(super) fn of(document: At<'_>, name: &str, text: &str) -> Option<Kustomization> {
-        let Value::Map(_) = document.node.value else { return None };
-        let file = normalized(Path::new(name));
+    pub(super) fn of(document: YamlRef<'_>, name: &str, text: &str) -> Option<Kustomization> {
+        let YamlValue::Map(_) = document.node.value else { return None };
+        let file = normalize_path(Path::new(name));
         let is_kustomization = match (document.text_at("apiVersion"), document.text_at("kind")) {
             (Some(api), _) => api.starts_with("kustomize.config.k8s.io/"),
             (None, Some(kind)) => matches!(kind, "Kustomization" | "Component"),
-            (None, None) => FILE_NAMES.iter().any(|known| file.ends_with(known)),
+            (None, None) => KUSTOMIZATION_FILE_NAMES.iter().any(|known| file.ends_with(known)),
         };
         if !is_kustomization {
             return None;
         }
         let folder = Path::new(name).parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
         let paths = |fields: &[&str]| {
-            let entries = fields.iter().flat_map(|field| document.list(field));
+            let entries = fields.iter().flat_map(|field| document.items_at(field));
             let paths = entries.filter_map(|entry| entry.text().or_else(|| entry.text_at("path")));
-            paths.map(|path| normalized(&folder.join(path))).collect()
+            paths.map(|path| normalize_path(&folder.join(path))).collect()
         };
         let is_neutral = |key: &str| matches!(key, "apiVersion" | "kind" | "metadata" | "resources");
         let line = document.node.line;
@@ -61,8 +61,8 @@ impl Kustomization {
             resources: paths(&RESOURCE_FIELDS),
             patches: paths(&PATCH_FIELDS),
             only_lists_resources: document.entries().all(|(key, _)| is_neutral(key)),
-            is_advice: [PATCH_HEADER, FIRST_PATCH_HEADER].iter().any(|header| text.starts_with(header)),
-            warning: unrendered::kustomization(&format!("{name}:{line}"), &folder.display().to_string()),
+            is_advice: [PATCH_HEADER, LEGACY_PATCH_HEADER].iter().any(|header| text.starts_with(header)),
+            warning: unrendered::kustomization_warning(&format!("{name}:{line}"), &folder.display().to_string()),
         })
     }
 
@@ -79,7 +79,7 @@ impl Kustomization {
 
 /// How the kustomizations in the input use a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Role {
+pub(super) enum FileRole {
     /// No unbuilt kustomization affects the file.
     Standalone,
     /// The file belongs to a directory whose objects an unbuilt kustomization may rename or change.
@@ -96,16 +96,16 @@ pub(super) enum Role {
 }
 
 /// The kustomize role of each input file, and the warnings about unbuilt kustomizations.
-pub(super) struct Resolved {
+pub(super) struct FileRoles {
     /// The role of each file, in the order of `names`.
-    pub(super) roles: Vec<Role>,
+    pub(super) roles: Vec<FileRole>,
     /// One warning for each kustomization that needs a build.
     pub(super) warnings: Vec<Message>,
 }
 
 /// Assigns a role to each of the files in `names`.
-pub(super) fn resolve(kustomizations: &[Kustomization], names: &[String]) -> Resolved {
-    let files: Vec<PathBuf> = names.iter().map(|name| normalized(Path::new(name))).collect();
+pub(super) fn assign_file_roles(kustomizations: &[Kustomization], names: &[String]) -> FileRoles {
+    let files: Vec<PathBuf> = names.iter().map(|name| normalize_path(Path::new(name))).collect();
     let read: BTreeSet<&Path> = files.iter().map(PathBuf::as_path).collect();
     let [mut advice, mut patches, mut resources, mut folders] = [const { BTreeSet::<&Path>::new() }; 4];
     let mut warnings = Vec::new();
@@ -127,17 +127,17 @@ pub(super) fn resolve(kustomizations: &[Kustomization], names: &[String]) -> Res
     let role = |file: &PathBuf| {
         let is_resource = resources.contains(file.as_path());
         match file.ancestors().find(|folder| folders.contains(folder)) {
-            _ if advice.contains(file.as_path()) && !is_resource => Role::Advice,
-            _ if patches.contains(file.as_path()) && !is_resource => Role::Patch,
-            Some(folder) => Role::Overlaid { folder: folder.to_owned(), is_resource },
-            None => Role::Standalone,
+            _ if advice.contains(file.as_path()) && !is_resource => FileRole::Advice,
+            _ if patches.contains(file.as_path()) && !is_resource => FileRole::Patch,
+            Some(folder) => FileRole::Overlaid { folder: folder.to_owned(), is_resource },
+            None => FileRole::Standalone,
         }
     };
-    Resolved { roles: files.iter().map(role).collect(), warnings }
+    FileRoles { roles: files.iter().map(role).collect(), warnings }
 }
 
 /// Removes `.` and resolves `..` without consulting the file system.
-fn normalized(path: &Path) -> PathBuf {
+fn normalize_path(path: &Path) -> PathBuf {
     let mut result = PathBuf::new();
     for component in path.components() {
         match component {

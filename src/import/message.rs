@@ -59,7 +59,7 @@ impl Message {
     }
 
     /// Adds a hint on how to fix the problem.
-    pub(super) fn help(mut self, text: impl Into<String>) -> Message {
+    pub(super) fn with_help(mut self, text: impl Into<String>) -> Message {
         self.help = Some(text.into());
         self
     }
@@ -80,18 +80,18 @@ impl fmt::Display for Message {
     }
 }
 
-/// Like [`grouped`], but keeps one message for each unrendered input, because the verdict lists each separately as not
-/// simulated.
-pub(super) fn grouped_except_unrendered(messages: Vec<Message>) -> Vec<Message> {
+/// Like [`merge_repeated`], but keeps one message for each unrendered input, because the verdict lists each separately
+/// as not simulated.
+pub(super) fn merge_repeated_except_unrendered(messages: Vec<Message>) -> Vec<Message> {
     let (mut unrendered, others): (Vec<_>, Vec<_>) =
         messages.into_iter().partition(|message| message.code == code::NOT_RENDERED);
-    unrendered.extend(grouped(others));
+    unrendered.extend(merge_repeated(others));
     unrendered
 }
 
 /// Merges messages that differ only in their location into one that names the first few locations.
-pub(super) fn grouped(messages: Vec<Message>) -> Vec<Message> {
-    const NAMED: usize = 3;
+pub(super) fn merge_repeated(messages: Vec<Message>) -> Vec<Message> {
+    const MAX_LOCATIONS_SHOWN: usize = 3;
     let mut places: BTreeMap<(bool, &str, &str, Option<&str>), Vec<&str>> = BTreeMap::new();
     let mut order = Vec::new();
     for message in &messages {
@@ -104,7 +104,7 @@ pub(super) fn grouped(messages: Vec<Message>) -> Vec<Message> {
     }
     let one = |message: &Message| {
         let all = &places[&(message.is_error, message.code, &*message.text, message.help.as_deref())];
-        let more = all.len().saturating_sub(NAMED);
+        let more = all.len().saturating_sub(MAX_LOCATIONS_SHOWN);
         let named = all[..all.len() - more].join(", ");
         let place = if more > 0 { format!("{named} and {more} more") } else { named };
         Message { place, ..message.clone() }
@@ -121,7 +121,7 @@ pub struct Unusable {
 
 impl fmt::Display for Unusable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let texts: Vec<String> = grouped(self.messages.clone()).iter().map(Message::to_string).collect();
+        let texts: Vec<String> = merge_repeated(self.messages.clone()).iter().map(Message::to_string).collect();
         f.write_str(&texts.join("\n"))
     }
 }

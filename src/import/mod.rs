@@ -25,47 +25,47 @@
 
 mod apps;
 mod assumed;
+mod cluster;
 mod compose;
-mod damage;
-mod doubts;
+mod damaged_objects;
 mod duplicates;
 mod facts;
 mod fields;
 mod gaps;
 mod incomplete_dump;
-mod inner_form;
 mod input;
+mod instance_types;
+mod internal_format;
 mod inventory;
 mod json;
 mod kinds;
 mod kustomize;
+mod lints;
 mod live;
-mod machine_size;
-mod machines;
 mod message;
 mod naming;
-mod node;
+mod node_sizing;
 mod objects;
-mod one_cluster;
-mod page;
 mod parse;
 pub(crate) mod patch;
 mod pattern;
-mod pieces;
-mod plan;
 mod pool_tools;
-mod program;
 mod quantity;
 mod read;
 mod render;
-mod room;
+mod segments;
 mod selector;
-mod sheet;
+mod single_cluster;
 mod sleep_action;
 mod sniff;
+mod subprocess;
 mod summary;
+mod tables;
 mod terraform;
+mod toml_output;
+mod tree;
 mod unrendered;
+mod upgrade_plan;
 mod values;
 mod versions;
 mod walk;
@@ -89,14 +89,14 @@ pub use walk::{MAX_ENTRIES, MAX_LEVELS};
 pub use workload::Workload;
 pub use yaml::{MAX_COPIED, MAX_DEPTH, MAX_DOCUMENTS, MAX_WIDTH};
 
-use node::At;
+use tree::YamlRef;
 
 use crate::base::ColdSort;
 use crate::world::spec::WORKLOADS_MAX;
 
 /// Parses a Kubernetes version such as `1.34`, `v1.34.2` or `v1.33.4-gke.100`.
 pub fn version(text: &str) -> Option<crate::base::Version> {
-    versions::version(text).map(|(version, _)| version)
+    versions::parse_version(text).map(|(version, _)| version)
 }
 
 /// Options of an import: the upgrade to simulate, and which objects to include.
@@ -116,52 +116,59 @@ pub struct Options {
 /// # Errors
 /// If the input has no objects, has damaged or conflicting ones, or does not match the options.
 pub fn import(files: &Files, options: &Options) -> Result<Imported, Unusable> {
-    import_inspecting(files, options, &mut |_| {})
+    import_with_inspector(files, options, &mut |_| {})
 }
 
 /// Like [`import`], but also passes the resolved Kubernetes objects to the `inspect` callback.
-fn import_inspecting(files: &Files, options: &Options, inspect: patch::Inspect<'_>) -> Result<Imported, Unusable> {
-    let plan = plan::plan(options.to.as_deref(), options.strategy.as_deref());
+fn import_with_inspector(
+    files: &Files,
+    options: &Options,
+    inspect: patch::InspectFn<'_>,
+) -> Result<Imported, Unusable> {
+    let plan = upgrade_plan::parse_options(options.to.as_deref(), options.strategy.as_deref());
     let mut plan = plan.map_err(|message| Unusable { messages: vec![message] })?;
     plan.server_version = files.live.as_ref().map(|live| live.server_version);
     plan.facts = Some(&files.facts);
-    let mut objects = objects::objects(files, &options.wanted);
+    let mut objects = objects::selected_objects(files, &options.wanted);
     let mut messages = files.messages.clone();
-    messages.extend(damage::remove_incomplete(&mut objects, files));
-    messages.extend(duplicates::merge(&mut objects, files));
-    check_size(&objects)?;
-    messages.extend(values::check(&mut objects, files));
-    messages.extend(sleep_action::check(&objects, files));
-    messages.extend(one_cluster::one_cluster(&mut objects, files));
+    messages.extend(damaged_objects::remove_incomplete(&mut objects, files));
+    messages.extend(duplicates::merge_duplicates(&mut objects, files));
+    check_workload_limit(&objects)?;
+    messages.extend(values::check_values(&mut objects, files));
+    messages.extend(sleep_action::check_sleep_hooks(&objects, files));
+    messages.extend(single_cluster::ensure_single_cluster(&mut objects, files));
     if messages.iter().any(|message| message.is_error) {
         return Err(Unusable { messages });
     }
-    if !objects.iter().any(|object| object.kind.is_told() || apps::operated::is_pods(object)) {
-        messages.push(none_found(&messages, !objects.is_empty()));
+    if !objects
+        .iter()
+        .any(|object| object.kind.defines_pods_or_nodes() || apps::operator_workloads::is_operator_workload(object))
+    {
+        messages.push(no_objects_error(&messages, !objects.is_empty()));
         return Err(Unusable { messages });
     }
-    let place = |at: At<'_>| page::place(at.spot(), &files.names);
-    let mut composed = compose::compose(&objects, &plan, &place, inspect);
-    messages.extend(doubts::doubts(&objects, &files.names, composed.version));
+    let place = |at: YamlRef<'_>| toml_output::format_location(at.location(), &files.names);
+    let mut composed = compose::build_scenario(&objects, &plan, &place, inspect);
+    messages.extend(lints::lint_objects(&objects, &files.names, composed.version));
     if files.live.is_none() {
-        messages.extend(incomplete_dump::warnings(&objects));
+        messages.extend(incomplete_dump::missing_kind_warnings(&objects));
     }
     messages.extend(composed.messages.iter().cloned());
-    let gaps = gaps::collect(&messages, &composed.tables, &files.names, &options.wanted);
+    let gaps = gaps::collect_gaps(&messages, &composed.tables, &files.names, &options.wanted);
     if let Some(head) = composed.tables.first_mut() {
-        messages.extend(files.facts.accept_row(head, &gaps, &composed.names));
+        messages.extend(files.facts.add_accept_row(head, &gaps, &composed.names));
     }
-    composed.tables.extend(files.facts.objective());
+    composed.tables.extend(files.facts.objective_table());
     // A verdict shows only the first few warnings, so those about unused entries of the facts file go first.
     messages.cold_sort_by_key(|message| message.code != code::UNUSED_FACT);
     if messages.iter().any(|message| message.is_error) {
         return Err(Unusable { messages });
     }
-    Ok(summary::imported(files, &objects, composed, message::grouped_except_unrendered(messages), gaps))
+    Ok(summary::build_result(files, &objects, composed, message::merge_repeated_except_unrendered(messages), gaps))
 }
 
 /// Rejects input with more workloads than a scenario may have, before the expensive steps run.
-fn check_size(objects: &[objects::Object<'_>]) -> Result<(), Unusable> {
+fn check_workload_limit(objects: &[objects::Object<'_>]) -> Result<(), Unusable> {
     let kinds = [kinds::Kind::Deployment, kinds::Kind::StatefulSet, kinds::Kind::DaemonSet];
     let workloads = objects.iter().filter(|object| kinds.contains(&object.kind)).count();
     if workloads <= WORKLOADS_MAX {
@@ -169,10 +176,10 @@ fn check_size(objects: &[objects::Object<'_>]) -> Result<(), Unusable> {
     }
     let text = format!("the input has {workloads} workloads, but the limit is {WORKLOADS_MAX}");
     let help = "select fewer with `rollproof import --namespace`, `--selector` or `--exclude`";
-    Err(Unusable { messages: vec![Message::error(crate::config::code::TOO_MUCH, "", text).help(help)] })
+    Err(Unusable { messages: vec![Message::error(crate::config::code::TOO_MUCH, "", text).with_help(help)] })
 }
 
-fn none_found(said: &[Message], others: bool) -> Message {
+fn no_objects_error(said: &[Message], others: bool) -> Message {
     if said.iter().any(|message| message.code == code::NOT_RENDERED) {
         return Message::error(
             code::NO_OBJECT,
@@ -182,12 +189,12 @@ fn none_found(said: &[Message], others: bool) -> Message {
     }
     if said.iter().any(|message| message.code == code::DENIED) {
         return Message::error(code::NO_OBJECT, "", "no workloads or Nodes could be read from the cluster")
-            .help("get the cluster-wide `list` permissions named above, or pass manifests instead of --context");
+            .with_help("get the cluster-wide `list` permissions named above, or pass manifests instead of --context");
     }
     let text = match others {
         true => "the input contains no workloads, Nodes or cluster definitions, so there is nothing to simulate",
         false => "the input contains no Kubernetes objects",
     };
     Message::error(code::NO_OBJECT, "", text)
-        .help("read a live cluster with --context NAME, or export it with `$(rollproof import --print-command)`")
+        .with_help("read a live cluster with --context NAME, or export it with `$(rollproof import --print-command)`")
 }

@@ -3,29 +3,29 @@
 use std::collections::BTreeSet;
 
 /// The maximum length of a name, which is that of a DNS label. Source: RFC 1123.
-const LONGEST: usize = 63;
+const MAX_NAME_LENGTH: usize = 63;
 
 /// Allocates names that are unique DNS labels.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Names {
+pub(super) struct UniqueNames {
     given: BTreeSet<String>,
 }
 
-impl Names {
+impl UniqueNames {
     /// Creates an allocator that never returns one of the `taken` names.
-    pub(super) fn without(taken: &[&str]) -> Names {
-        Names { given: taken.iter().map(|name| (*name).to_owned()).collect() }
+    pub(super) fn with_reserved(taken: &[&str]) -> UniqueNames {
+        UniqueNames { given: taken.iter().map(|name| (*name).to_owned()).collect() }
     }
 
     /// Allocates the first unused name in `wanted`. If all are in use, appends a number to the last one.
-    pub(super) fn give(&mut self, wanted: &[&str]) -> String {
-        let labels: Vec<String> = wanted.iter().map(|name| label(name)).collect();
+    pub(super) fn allocate(&mut self, wanted: &[&str]) -> String {
+        let labels: Vec<String> = wanted.iter().map(|name| to_dns_label(name)).collect();
         let free = labels.iter().find(|name| !self.given.contains(*name)).cloned();
         let name = free.unwrap_or_else(|| {
             let last = labels.last().map_or("x", String::as_str);
             let numbered = |number: u32| {
                 let end = format!("-{number}");
-                format!("{}{end}", last[..last.len().min(LONGEST - end.len())].trim_end_matches('-'))
+                format!("{}{end}", last[..last.len().min(MAX_NAME_LENGTH - end.len())].trim_end_matches('-'))
             };
             (2..).map(numbered).find(|name| !self.given.contains(name)).unwrap_or_default()
         });
@@ -35,7 +35,7 @@ impl Names {
 }
 
 /// Converts a text to a DNS label. Returns `x` if it contains no ASCII letter or digit.
-pub(super) fn label(text: &str) -> String {
+pub(super) fn to_dns_label(text: &str) -> String {
     let mut label = String::new();
     for c in text.chars().map(|c| c.to_ascii_lowercase()) {
         if c.is_ascii_alphanumeric() {
@@ -44,7 +44,7 @@ pub(super) fn label(text: &str) -> String {
             label.push('-');
         }
     }
-    label.truncate(LONGEST);
+    label.truncate(MAX_NAME_LENGTH);
     let kept = label.trim_end_matches('-').len();
     label.truncate(kept);
     if label.is_empty() { "x".to_owned() } else { label }
@@ -55,16 +55,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_is_a_label_and_given_once() {
-        let mut names = Names::without(&["masters"]);
-        assert_eq!(names.give(&["web", "shop-web"]), "web");
-        assert_eq!(names.give(&["web", "shop-web"]), "shop-web");
-        assert_eq!(names.give(&["web", "shop-web"]), "shop-web-2");
-        assert_eq!(names.give(&["masters"]), "masters-2");
-        assert_eq!(names.give(&["Größe.v1_x-"]), "gr-e-v1-x");
+    fn allocated_names_are_unique_dns_labels() {
+        let mut names = UniqueNames::with_reserved(&["masters"]);
+        assert_eq!(names.allocate(&["web", "shop-web"]), "web");
+        assert_eq!(names.allocate(&["web", "shop-web"]), "shop-web");
+        assert_eq!(names.allocate(&["web", "shop-web"]), "shop-web-2");
+        assert_eq!(names.allocate(&["masters"]), "masters-2");
+        assert_eq!(names.allocate(&["Größe.v1_x-"]), "gr-e-v1-x");
         let long = "a".repeat(90);
-        assert_eq!((names.give(&[&long]).len(), names.give(&[&long]).len()), (63, 63));
-        assert_eq!(label("${NAME}"), "name");
-        assert_eq!(label("--"), "x");
+        assert_eq!((names.allocate(&[&long]).len(), names.allocate(&[&long]).len()), (63, 63));
+        assert_eq!(to_dns_label("${NAME}"), "name");
+        assert_eq!(to_dns_label("--"), "x");
     }
 }

@@ -1,10 +1,10 @@
 //! Extracts objects from documents and lists, and applies the namespace, label and exclusion filters.
 
 use super::kinds::Kind;
-use super::node::{At, Value};
 use super::pattern::Pattern;
 use super::read::{Document, Files};
 use super::selector::Selector;
+use super::tree::{YamlRef, YamlValue};
 use crate::base::ColdSort;
 
 /// A Kubernetes object, or a tool's configuration with the same `apiVersion` and `kind` header.
@@ -18,7 +18,7 @@ pub(super) struct Object<'a> {
     pub(super) name: &'a str,
     /// `metadata.namespace`, or `default` if the manifest has none.
     pub(super) namespace: &'a str,
-    pub(super) at: At<'a>,
+    pub(super) at: YamlRef<'a>,
 }
 
 impl<'a> Object<'a> {
@@ -28,7 +28,7 @@ impl<'a> Object<'a> {
     }
 
     /// The kind and name for messages, such as `Deployment shop/web`.
-    pub(super) fn title(&self) -> String {
+    pub(super) fn display_name(&self) -> String {
         match self.at.text_at("metadata.namespace") {
             Some(namespace) => format!("{} {namespace}/{}", self.word, self.name),
             None => format!("{} {}", self.word, self.name).trim_end().to_owned(),
@@ -36,8 +36,8 @@ impl<'a> Object<'a> {
     }
 
     /// The key that two definitions of the same object share.
-    pub(super) fn identity(&self) -> Identity<'a> {
-        let kops_cluster = || self.at.get("metadata.labels")?.key("kops.k8s.io/cluster")?.text();
+    pub(super) fn identity(&self) -> ObjectId<'a> {
+        let kops_cluster = || self.at.get("metadata.labels")?.field("kops.k8s.io/cluster")?.text();
         let scope = if self.kind == Kind::KopsGroup {
             // Instance groups of different kOps clusters reuse names.
             kops_cluster().unwrap_or_default()
@@ -47,29 +47,29 @@ impl<'a> Object<'a> {
         } else {
             ""
         };
-        Identity { namespace: self.namespace, kind: self.kind, word: self.word, name: self.name, scope }
+        ObjectId { namespace: self.namespace, kind: self.kind, word: self.word, name: self.name, scope }
     }
 
     /// Returns `metadata.labels`.
     pub(super) fn labels(&self) -> Labels<'a> {
-        labels(self.at, "metadata.labels")
+        labels_at(self.at, "metadata.labels")
     }
 
     /// Returns the value of the annotation `name`.
     pub(super) fn annotation(&self, name: &str) -> Option<&'a str> {
-        self.at.get("metadata.annotations")?.key(name)?.text()
+        self.at.get("metadata.annotations")?.field(name)?.text()
     }
 
     /// Returns the kind and name of the first owner reference.
     pub(super) fn owner(&self) -> Option<(&'a str, &'a str)> {
-        let owner = self.at.list("metadata.ownerReferences").next()?;
+        let owner = self.at.items_at("metadata.ownerReferences").next()?;
         Some((owner.text_at("kind")?, owner.text_at("name")?))
     }
 }
 
 /// Identifies an object. The field order defines the order of objects in a scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Identity<'a> {
+pub(super) struct ObjectId<'a> {
     namespace: &'a str,
     kind: Kind,
     word: &'a str,
@@ -81,8 +81,8 @@ pub(super) struct Identity<'a> {
 pub(super) type Labels<'a> = Vec<(&'a str, &'a str)>;
 
 /// Reads the labels at a dotted path.
-pub(super) fn labels<'a>(at: At<'a>, path: &str) -> Labels<'a> {
-    let all = at.get(path).into_iter().flat_map(At::entries);
+pub(super) fn labels_at<'a>(at: YamlRef<'a>, path: &str) -> Labels<'a> {
+    let all = at.get(path).into_iter().flat_map(YamlRef::entries);
     all.map(|(key, value)| (key, value.text().unwrap_or_default())).collect()
 }
 
@@ -97,62 +97,62 @@ pub struct Wanted {
     pub exclude: Vec<Pattern>,
 }
 
-/// Returns the objects that pass the filters, sorted by [`Identity`] so that the order of the files does not affect the
+/// Returns the objects that pass the filters, sorted by [`ObjectId`] so that the order of the files does not affect the
 /// scenario. Several definitions of one object stay in file order.
-pub(super) fn objects<'a>(files: &'a Files, wanted: &Wanted) -> Vec<Object<'a>> {
-    let mut all = Flattened::of(&files.documents).objects;
-    all.retain(|object| wanted.has(object, &files.names[object.at.file as usize]));
+pub(super) fn selected_objects<'a>(files: &'a Files, wanted: &Wanted) -> Vec<Object<'a>> {
+    let mut all = FlattenedObjects::of(&files.documents).objects;
+    all.retain(|object| wanted.includes(object, &files.names[object.at.file as usize]));
     all.cold_sort_by_key(Object::identity);
     all
 }
 
 /// Whether a workload's pod template has no containers, as is typical of a kustomize patch.
-pub(super) fn is_patch(object: &Object<'_>) -> bool {
-    let templated = makes_pods(object.kind) && object.kind != Kind::Pod;
-    templated && object.at.list("spec.template.spec.containers").next().is_none()
+pub(super) fn template_lacks_containers(object: &Object<'_>) -> bool {
+    let templated = is_workload_kind(object.kind) && object.kind != Kind::Pod;
+    templated && object.at.items_at("spec.template.spec.containers").next().is_none()
 }
 
 impl Wanted {
-    fn has(&self, object: &Object<'_>, file: &str) -> bool {
+    fn includes(&self, object: &Object<'_>, file: &str) -> bool {
         let named = format!("{}/{}", object.namespace, object.name);
         let excluded = |pattern: &Pattern| [file, object.namespace, &named].iter().any(|text| pattern.fits(text));
         // An object without `spec` may be truncated before its namespace. Keep it, so that the truncation is reported.
-        let has_default_namespace = is_namespaced(object.kind) && object.at.key("spec").is_some();
+        let has_default_namespace = is_namespaced(object.kind) && object.at.field("spec").is_some();
         let namespace = object.at.text_at("metadata.namespace").is_none() && !has_default_namespace
             || self.namespaces.is_empty()
             || self.namespaces.iter().any(|name| name == object.namespace);
-        let selects = |selector: &Selector| !makes_pods(object.kind) || selector.fits(&object.labels());
+        let selects = |selector: &Selector| !is_workload_kind(object.kind) || selector.fits(&object.labels());
         namespace && self.selector.as_ref().is_none_or(selects) && !self.exclude.iter().any(excluded)
     }
 }
 
 /// Whether objects of this kind are pods or have a pod template.
-pub(super) const fn makes_pods(kind: Kind) -> bool {
+pub(super) const fn is_workload_kind(kind: Kind) -> bool {
     matches!(kind, Kind::Deployment | Kind::ReplicaSet | Kind::StatefulSet | Kind::DaemonSet | Kind::Job | Kind::Pod)
 }
 
 const fn is_namespaced(kind: Kind) -> bool {
-    makes_pods(kind)
+    is_workload_kind(kind)
         || matches!(kind, Kind::Budget | Kind::Service | Kind::Ingress | Kind::Route | Kind::Autoscaler | Kind::Claim)
 }
 
 /// The `apiVersion` and `kind` that a typed list such as `PodList` gives to its items.
-type Inherited<'a> = Option<(&'a str, &'a str)>;
+type ListItemType<'a> = Option<(&'a str, &'a str)>;
 
 /// The objects in a set of documents, with all lists expanded.
 #[derive(Debug, Default)]
-pub(super) struct Flattened<'a> {
+pub(super) struct FlattenedObjects<'a> {
     pub(super) objects: Vec<Object<'a>>,
     /// Documents and list items that lack an `apiVersion` or a `kind`.
-    pub(super) fragments: Vec<At<'a>>,
+    pub(super) fragments: Vec<YamlRef<'a>>,
     has_list: bool,
 }
 
-impl<'a> Flattened<'a> {
-    pub(super) fn of(documents: &'a [Document]) -> Flattened<'a> {
-        let mut all = Flattened::default();
+impl<'a> FlattenedObjects<'a> {
+    pub(super) fn of(documents: &'a [Document]) -> FlattenedObjects<'a> {
+        let mut all = FlattenedObjects::default();
         for Document { file, node } in documents {
-            all.add(At { file: *file, node }, None);
+            all.add(YamlRef { file: *file, node }, None);
         }
         all
     }
@@ -162,8 +162,8 @@ impl<'a> Flattened<'a> {
         self.has_list || !self.objects.is_empty()
     }
 
-    fn add(&mut self, at: At<'a>, inherited: Inherited<'a>) {
-        if let Value::List(_) = at.node.value {
+    fn add(&mut self, at: YamlRef<'a>, inherited: ListItemType<'a>) {
+        if let YamlValue::List(_) = at.node.value {
             return at.items().filter(|item| item.text().is_none()).for_each(|item| self.add(item, inherited));
         }
         let (api, word) = (at.text_at("apiVersion"), at.text_at("kind"));
@@ -172,14 +172,14 @@ impl<'a> Flattened<'a> {
         {
             self.has_list = true;
             let inherited = api.filter(|_| !item_kind.is_empty()).map(|api| (api, item_kind));
-            return at.list("items").for_each(|item| self.add(item, inherited));
+            return at.items_at("items").for_each(|item| self.add(item, inherited));
         }
         let header = api.or(inherited.map(|(api, _)| api)).zip(word.or(inherited.map(|(_, word)| word)));
-        let Some((api, word)) = header.or_else(|| linked(at)) else {
+        let Some((api, word)) = header.or_else(|| type_from_self_link(at)) else {
             // Dumps of old kubectl versions have lists with neither field. kubectl prints `kind: List` last, so a
             // list with only `apiVersion` is truncated.
-            match api.is_none() && word.is_none() && at.key("items").is_some() {
-                true => at.list("items").for_each(|item| self.add(item, None)),
+            match api.is_none() && word.is_none() && at.field("items").is_some() {
+                true => at.items_at("items").for_each(|item| self.add(item, None)),
                 false => self.fragments.push(at),
             }
             return;
@@ -187,13 +187,13 @@ impl<'a> Flattened<'a> {
         let group = api.rsplit_once('/').map_or("", |(group, _)| group);
         let name = at.text_at("metadata.name").unwrap_or_default();
         let namespace = at.text_at("metadata.namespace").unwrap_or("default");
-        self.objects.push(Object { kind: Kind::of(group, word), api, word, name, namespace, at });
+        self.objects.push(Object { kind: Kind::classify(group, word), api, word, name, namespace, at });
     }
 }
 
 /// Derives `apiVersion` and `kind` from a `selfLink` such as `/apis/apps/v1/namespaces/default/deployments/web`.
-fn linked<'a>(at: At<'a>) -> Option<(&'a str, &'a str)> {
-    const PLURALS: [(&str, &str); 9] = [
+fn type_from_self_link<'a>(at: YamlRef<'a>) -> Option<(&'a str, &'a str)> {
+    const KINDS_BY_PLURAL: [(&str, &str); 9] = [
         ("nodes", "Node"),
         ("pods", "Pod"),
         ("services", "Service"),
@@ -206,7 +206,8 @@ fn linked<'a>(at: At<'a>) -> Option<(&'a str, &'a str)> {
     ];
     let link = at.text_at("metadata.selfLink")?;
     let path = link.strip_prefix("/apis/").or_else(|| link.strip_prefix("/api/"))?;
-    let kind = path.split('/').rev().nth(1).and_then(|plural| PLURALS.iter().find(|(name, _)| *name == plural))?.1;
+    let kind =
+        path.split('/').rev().nth(1).and_then(|plural| KINDS_BY_PLURAL.iter().find(|(name, _)| *name == plural))?.1;
     let end = path.find("/namespaces/").or_else(|| path.match_indices('/').rev().nth(1).map(|(at, _)| at))?;
     Some((&path[..end], kind))
 }
@@ -215,21 +216,21 @@ fn linked<'a>(at: At<'a>) -> Option<(&'a str, &'a str)> {
 mod tests {
     use super::*;
 
-    fn found(text: &str) -> Vec<String> {
+    fn object_summaries(text: &str) -> Vec<String> {
         let files = Files::of_text("all.yaml", text).expect("it is YAML");
-        let all = objects(&files, &Wanted::default());
+        let all = selected_objects(&files, &Wanted::default());
         all.iter().map(|object| format!("{:?} {}/{}", object.kind, object.namespace, object.name)).collect()
     }
 
     #[test]
-    fn lists_with_and_without_kinds_on_their_items_are_taken_apart() {
+    fn lists_are_flattened_whether_or_not_their_items_have_a_kind() {
         let typed = "kind: DeploymentList\napiVersion: apps/v1\nitems: [{metadata: {name: b, namespace: x}}, {metadata: {name: a}}]";
-        assert_eq!(found(typed), ["Deployment default/a", "Deployment x/b"]);
+        assert_eq!(object_summaries(typed), ["Deployment default/a", "Deployment x/b"]);
         let mixed =
             "kind: List\nitems: [{kind: Pod, apiVersion: v1, metadata: {name: p}}]\n---\nkind: PodList\nitems: null\n";
-        assert_eq!(found(mixed), ["Pod default/p"]);
+        assert_eq!(object_summaries(mixed), ["Pod default/p"]);
         let old = "metadata: {selfLink: /api/v1/pods}\nItems: [{name: m, selfLink: /api/v1/nodes/m, Spec: {}}, \
                    {name: d, namespace: x, selfLink: /apis/apps/v1/namespaces/x/deployments/d, Spec: {}}]";
-        assert_eq!(found(old), ["Node default/m", "Deployment x/d"]);
+        assert_eq!(object_summaries(old), ["Node default/m", "Deployment x/d"]);
     }
 }

@@ -2,11 +2,11 @@
 
 use super::json;
 use super::message::{Message, code};
-use super::node::Node;
-use super::pieces::{Piece, pieces, without_messages};
+use super::segments::{Segment, blank_log_lines, split_segments};
 use super::sniff::looks_like_manifest;
+use super::tree::YamlNode;
 use super::unrendered;
-use super::yaml::{self, DuplicateKey, Fault, MAX_DOCUMENTS, MAX_WIDTH};
+use super::yaml::{self, DuplicateKey, MAX_DOCUMENTS, MAX_WIDTH, ParseError};
 use crate::config::code as config_code;
 
 /// The remedy for input that is not in a machine-readable format.
@@ -18,14 +18,14 @@ const SERVER_ERROR: &str = "Error from server";
 
 /// The contents of a file that parses.
 #[derive(Debug, Default)]
-pub(super) struct Parsed {
-    pub(super) documents: Vec<Node>,
+pub(super) struct ParsedFile {
+    pub(super) documents: Vec<YamlNode>,
     pub(super) duplicate_keys: Vec<DuplicateKey>,
 }
 
 /// Why a file does not parse.
 #[derive(Debug)]
-pub(super) enum Unparsed {
+pub(super) enum ParseFailure {
     /// The file is a template. `place` is `FILE:LINE:COLUMN` of the first action that is not valid YAML.
     Template { place: String },
     /// The file is damaged or exceeds a limit.
@@ -33,22 +33,23 @@ pub(super) enum Unparsed {
 }
 
 /// Parses all YAML and JSON documents in `text`. `name` identifies the file in messages.
-pub(super) fn parse(name: &str, text: &str) -> Result<Parsed, Unparsed> {
-    let pieces = pieces(text);
+pub(super) fn parse(name: &str, text: &str) -> Result<ParsedFile, ParseFailure> {
+    let pieces = split_segments(text);
     if pieces.len() > MAX_DOCUMENTS {
-        return Err(Unparsed::Invalid(too_many_documents(name)));
+        return Err(ParseFailure::Invalid(too_many_documents_error(name)));
     }
-    if unrendered::is_table(text) && !looks_like_manifest(text) {
+    if unrendered::is_kubectl_table(text) && !looks_like_manifest(text) {
         let text = "the input is kubectl table output, not YAML or JSON";
-        return Err(Unparsed::Invalid(Message::error(code::NO_OBJECT, name, text).help(EXPORT_HELP)));
+        return Err(ParseFailure::Invalid(Message::error(code::NO_OBJECT, name, text).with_help(EXPORT_HELP)));
     }
     // Check for conflict markers and kubectl errors first, because in some positions they are valid YAML.
-    if let Some(error) = pieces.iter().find_map(|piece| foreign_line(name, *piece)) {
-        return Err(Unparsed::Invalid(error));
+    if let Some(error) = pieces.iter().find_map(|piece| find_conflict_or_kubectl_error(name, *piece)) {
+        return Err(ParseFailure::Invalid(error));
     }
-    let mut parsed = Parsed::default();
+    let mut parsed = ParsedFile::default();
     for piece in pieces {
-        let more = parse_piece(piece).map_err(|fault| explain(name, text, piece.start + fault.offset(), &fault))?;
+        let more = parse_segment(piece)
+            .map_err(|fault| describe_parse_error(name, text, piece.start + fault.offset(), &fault))?;
         parsed.documents.extend(more.documents);
         parsed.duplicate_keys.extend(more.duplicate_keys);
     }
@@ -56,18 +57,18 @@ pub(super) fn parse(name: &str, text: &str) -> Result<Parsed, Unparsed> {
 }
 
 /// The error for input with more than [`MAX_DOCUMENTS`] documents.
-pub(super) fn too_many_documents(place: &str) -> Message {
+pub(super) fn too_many_documents_error(place: &str) -> Message {
     let text = format!("the input exceeds the import limit of {MAX_DOCUMENTS} YAML or JSON documents");
-    Message::error(config_code::TOO_MUCH, place, text).help("export fewer namespaces or kinds, or omit this file")
+    Message::error(config_code::TOO_MUCH, place, text).with_help("export fewer namespaces or kinds, or omit this file")
 }
 
 /// Whether the text is what `kubectl get` prints instead of objects: a table or an error.
 pub(super) fn is_failed_export(text: &str) -> bool {
-    unrendered::is_table(text) || text.starts_with(SERVER_ERROR)
+    unrendered::is_kubectl_table(text) || text.starts_with(SERVER_ERROR)
 }
 
 /// Reports the first Git conflict marker or kubectl error in a segment of the file.
-fn foreign_line(name: &str, piece: Piece<'_>) -> Option<Message> {
+fn find_conflict_or_kubectl_error(name: &str, piece: Segment<'_>) -> Option<Message> {
     let is_marker = |line: &str| line.starts_with("<<<<<<<") || line.starts_with(">>>>>>>") || line == "=======";
     let mut lines = piece.text.lines().zip(piece.line..);
     let (line, number) = lines.find(|(line, _)| is_marker(line) || line.starts_with(SERVER_ERROR))?;
@@ -78,59 +79,60 @@ fn foreign_line(name: &str, piece: Piece<'_>) -> Option<Message> {
             "fix that error and export the objects again",
         ),
     };
-    Some(Message::error(config_code::SYNTAX, format!("{name}:{number}"), text).help(help))
+    Some(Message::error(config_code::SYNTAX, format!("{name}:{number}"), text).with_help(help))
 }
 
-fn parse_piece(piece: Piece<'_>) -> Result<Parsed, Fault> {
+fn parse_segment(piece: Segment<'_>) -> Result<ParsedFile, ParseError> {
     let mut duplicate_keys = Vec::new();
     if piece.text.starts_with(['{', '['])
-        && let Some(value) = json::value(piece.text, piece.line, &mut duplicate_keys)
+        && let Some(value) = json::parse_json(piece.text, piece.line, &mut duplicate_keys)
     {
-        return Ok(Parsed { documents: vec![value?], duplicate_keys });
+        return Ok(ParsedFile { documents: vec![value?], duplicate_keys });
     }
     let parse_yaml = |text: &str| {
         let mut duplicate_keys = Vec::new();
-        yaml::documents(text, piece.line, &mut duplicate_keys).map(|documents| Parsed { documents, duplicate_keys })
+        yaml::parse_documents(text, piece.line, &mut duplicate_keys)
+            .map(|documents| ParsedFile { documents, duplicate_keys })
     };
     parse_yaml(piece.text).or_else(|fault| {
         // `kubectl get 2>&1` mixes warnings with the objects.
-        let cleaned = matches!(fault, Fault::Syntax { .. }).then(|| without_messages(piece.text)).flatten();
+        let cleaned = matches!(fault, ParseError::Syntax { .. }).then(|| blank_log_lines(piece.text)).flatten();
         cleaned.map_or(Err(fault), |text| parse_yaml(&text))
     })
 }
 
 /// Converts a parse error at byte `offset` of the file into a message, or recognizes the file as a template.
-fn explain(name: &str, text: &str, offset: usize, fault: &Fault) -> Unparsed {
+fn describe_parse_error(name: &str, text: &str, offset: usize, fault: &ParseError) -> ParseFailure {
     let offset = (0..=offset.min(text.len())).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0);
     let line_start = text[..offset].rfind('\n').map_or(0, |newline| newline + 1);
     let (line, column) = (text[..offset].matches('\n').count() + 1, text[line_start..offset].chars().count() + 1);
     let place = format!("{name}:{line}:{column}");
-    Unparsed::Invalid(match fault {
-        Fault::Copies { .. } => {
+    ParseFailure::Invalid(match fault {
+        ParseError::Copies { .. } => {
             Message::error(config_code::TOO_MUCH, place, "YAML aliases expand to more data than the import limit")
-                .help("replace the aliases with the values that they refer to")
+                .with_help("replace the aliases with the values that they refer to")
         }
-        Fault::Width { .. } => {
+        ParseError::Width { .. } => {
             let text = format!("a list or mapping has more than {MAX_WIDTH} entries, which exceeds the import limit");
             Message::error(config_code::TOO_MUCH, place, text)
-                .help("omit this file; it is unlikely to be a Kubernetes manifest")
+                .with_help("omit this file; it is unlikely to be a Kubernetes manifest")
         }
-        Fault::Documents { .. } => too_many_documents(&place),
-        Fault::Template { .. } | Fault::Syntax { .. } if unrendered::is_template(text, line_start) => {
-            return Unparsed::Template { place };
+        ParseError::Documents { .. } => too_many_documents_error(&place),
+        ParseError::Template { .. } | ParseError::Syntax { .. } if unrendered::is_template(text, line_start) => {
+            return ParseFailure::Template { place };
         }
-        Fault::Template { .. } => Message::error(
+        ParseError::Template { .. } => Message::error(
             config_code::SYNTAX,
             place,
             "invalid manifest: expected a key, but found a YAML mapping or list",
         ),
-        Fault::Syntax { message, .. } => {
+        ParseError::Syntax { message, .. } => {
             // Text copied from a web page often contains no-break spaces, which look like indentation.
             let help = match text[line_start..].lines().next().is_some_and(|line| line.contains('\u{a0}')) {
                 true => "this line contains a no-break space (U+00A0); replace it with a regular space",
                 false => "fix the syntax at or near this line; if the file is truncated, restore it",
             };
-            Message::error(config_code::SYNTAX, place, format!("invalid YAML: {message}")).help(help)
+            Message::error(config_code::SYNTAX, place, format!("invalid YAML: {message}")).with_help(help)
         }
     })
 }

@@ -34,7 +34,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_star_stands_for_any_text_and_all_else_for_itself() {
+    fn star_matches_any_text_and_other_characters_match_literally() {
         let fits = |pattern: &str, text: &str| Pattern(pattern.to_owned()).fits(text);
         assert!(fits("kube-system", "kube-system") && !fits("kube", "kube-system"));
         assert!(fits("kube-*", "kube-system") && fits("*/tests/*", "a/tests/b.yaml") && fits("*", ""));

@@ -1,15 +1,15 @@
 //! Writes each node pool's upgrade tool and rolling update settings, where they differ from `[strategy]`.
 
-use super::machines::{Pool, are_related};
-use super::sheet::{Lost, Row, Table, quoted};
+use super::cluster::{NodePool, are_related_strategies};
+use super::tables::{Row, Table, UnsupportedField, toml_string};
 use crate::strategy::per_pool::{PoolTool, can_combine};
 
 /// Settings that are always written per node pool, because in `[strategy]` they would apply to the control plane too.
-const ALSO_CONTROL_PLANE: [&str; 2] = ["drain_and_terminate", "node_drain_timeout"];
+const PER_POOL_ONLY_SETTINGS: [&str; 2] = ["drain_and_terminate", "node_drain_timeout"];
 
 /// The names of the detected and the simulated upgrade strategy of the cluster.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Tools<'o> {
+pub(super) struct StrategyNames<'o> {
     /// The strategy that the input indicates.
     pub(super) detected: &'static str,
     /// The strategy of the scenario. `--strategy` replaces the detected one, but not the other tools of some node
@@ -19,16 +19,16 @@ pub(super) struct Tools<'o> {
 
 /// Adds each node pool's upgrade settings to the pool's TOML lines (`rows`). A setting that is the same in all pools
 /// that use the cluster's upgrade tool goes to the `strategy` table instead.
-pub(super) fn assign(pools: &mut [Pool], tools: Tools<'_>, strategy: &mut Table) {
-    let mut followers: Vec<(&mut Pool, Vec<Row>)> = Vec::new();
+pub(super) fn assign_pool_settings(pools: &mut [NodePool], tools: StrategyNames<'_>, strategy: &mut Table) {
+    let mut followers: Vec<(&mut NodePool, Vec<Row>)> = Vec::new();
     for pool in pools {
-        let own = own_tool(pool, tools);
+        let own = pool_specific_tool(pool, tools);
         let name = own.unwrap_or(tools.chosen);
-        let settings = settings(pool, name);
+        let settings = supported_settings(pool, name);
         match pool.tool.as_ref().filter(|_| own.is_some()) {
             Some(tool) => {
-                let name = Row { key: "name".to_owned(), value: quoted(name), origin: tool.name.origin.clone() };
-                pool.rows.extend(std::iter::once(name).chain(settings).map(nested));
+                let name = Row { key: "name".to_owned(), value: toml_string(name), origin: tool.name.origin.clone() };
+                pool.rows.extend(std::iter::once(name).chain(settings).map(with_strategy_prefix));
             }
             None => followers.push((pool, settings)),
         }
@@ -36,24 +36,24 @@ pub(super) fn assign(pools: &mut [Pool], tools: Tools<'_>, strategy: &mut Table)
     let mut shared = followers.first().map_or_else(Vec::new, |(_, settings)| settings.clone());
     shared.retain(|row| {
         let agrees = |settings: &[Row]| settings.iter().any(|other| other.key == row.key && other.value == row.value);
-        !ALSO_CONTROL_PLANE.contains(&row.key.as_str()) && followers.iter().all(|(_, settings)| agrees(settings))
+        !PER_POOL_ONLY_SETTINGS.contains(&row.key.as_str()) && followers.iter().all(|(_, settings)| agrees(settings))
     });
     let is_own = |row: &Row| !shared.iter().any(|other| other.key == row.key);
     for (pool, settings) in followers {
-        pool.rows.extend(settings.into_iter().filter(is_own).map(nested));
+        pool.rows.extend(settings.into_iter().filter(is_own).map(with_strategy_prefix));
     }
     strategy.rows.retain(is_own);
     strategy.rows.extend(shared);
 }
 
-fn nested(row: Row) -> Row {
+fn with_strategy_prefix(row: Row) -> Row {
     Row { key: format!("strategy.{}", row.key), ..row }
 }
 
 /// Returns the node pool's upgrade tool if it differs from the cluster's. If the two tools cannot be simulated
 /// together, reports the pool's tool as not simulated and returns `None`.
-fn own_tool(pool: &mut Pool, tools: Tools<'_>) -> Option<&'static str> {
-    let is_era_of_kops = |name: &str| name.starts_with("kops") && are_related(name, tools.detected);
+fn pool_specific_tool(pool: &mut NodePool, tools: StrategyNames<'_>) -> Option<&'static str> {
+    let is_era_of_kops = |name: &str| name.starts_with("kops") && are_related_strategies(name, tools.detected);
     let own = pool.tool_name().filter(|own| *own != tools.detected && *own != tools.chosen && !is_era_of_kops(own))?;
     if can_combine(tools.chosen, own) {
         return Some(own);
@@ -64,22 +64,24 @@ fn own_tool(pool: &mut Pool, tools: Tools<'_>) -> Option<&'static str> {
         pool.name, tools.chosen
     );
     if let Some(spot) = pool.named {
-        let lost = Lost { field: "upgrade tool".to_owned(), reason, spot };
-        pool.lose_as_gap(lost, &format!("run again with `--strategy {own}`"));
+        let lost = UnsupportedField { field: "upgrade tool".to_owned(), reason, spot };
+        pool.add_unsupported_gap(lost, &format!("run again with `--strategy {own}`"));
     }
     None
 }
 
 /// Returns the node pool's settings that the strategy `name` supports, and lists the others as not simulated.
-fn settings(pool: &mut Pool, name: &str) -> Vec<Row> {
-    let Some(tool) = pool.tool.as_ref().filter(|tool| are_related(tool.name.value, name)) else { return Vec::new() };
+fn supported_settings(pool: &mut NodePool, name: &str) -> Vec<Row> {
+    let Some(tool) = pool.tool.as_ref().filter(|tool| are_related_strategies(tool.name.value, name)) else {
+        return Vec::new();
+    };
     let keys = PoolTool::find(name).map_or(&[][..], |tool| tool.keys);
     let (known, unknown): (Vec<Row>, Vec<Row>) =
         tool.rows.iter().cloned().partition(|row| keys.contains(&row.key.as_str()));
     if let Some(spot) = pool.named.filter(|_| tool.name.value == name && !unknown.is_empty()) {
         let keys: Vec<&str> = unknown.iter().map(|row| row.key.as_str()).collect();
         let reason = format!("strategy `{name}` has no setting for {}", keys.join(", "));
-        pool.lost.push(Lost { field: "rolling update settings".to_owned(), reason, spot });
+        pool.lost.push(UnsupportedField { field: "rolling update settings".to_owned(), reason, spot });
     }
     known
 }

@@ -1,23 +1,23 @@
 //! Parses the CPU and memory quantities in manifests.
 
-use super::node::At;
+use super::tree::YamlRef;
 use crate::config::Resource;
 
 /// The cap on an amount, in millicores or MiB. Larger quantities are valid, but no node satisfies them either.
 const MAX_AMOUNT: u64 = 1 << 30;
 
 /// CPU in millicores, or `None` if the text is not a quantity.
-pub(super) fn millicores(text: &str) -> Option<u32> {
+pub(super) fn parse_millicores(text: &str) -> Option<u32> {
     Resource::Cpu.read(text).map(|amount| amount.min(MAX_AMOUNT) as u32)
 }
 
 /// Memory in MiB, or `None` if the text is not a quantity.
-pub(super) fn mebibytes(text: &str) -> Option<u32> {
+pub(super) fn parse_mebibytes(text: &str) -> Option<u32> {
     Resource::Memory.read(text).map(|amount| amount.min(MAX_AMOUNT) as u32)
 }
 
 /// Reads millicores and MiB from a resource list such as `requests`. Each is `None` if it is missing or invalid.
-pub(super) fn cpu_and_memory(at: Option<At<'_>>) -> (Option<u32>, Option<u32>) {
-    let text = |key: &str| at.and_then(|at| at.key(key)).and_then(At::text);
-    (text("cpu").and_then(millicores), text("memory").and_then(mebibytes))
+pub(super) fn cpu_and_memory(at: Option<YamlRef<'_>>) -> (Option<u32>, Option<u32>) {
+    let text = |key: &str| at.and_then(|at| at.field(key)).and_then(YamlRef::text);
+    (text("cpu").and_then(parse_millicores), text("memory").and_then(parse_mebibytes))
 }

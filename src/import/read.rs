@@ -6,17 +6,17 @@ use std::fs::{self, File};
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use super::kustomize::{self, Kustomization, Role};
-use super::live::Live;
+use super::kustomize::{self, FileRole, Kustomization};
+use super::live::LiveClusterInfo;
 use super::message::{Message, Unusable, code};
-use super::node::{At, Node};
-use super::objects::Flattened;
-use super::parse::{self, EXPORT_HELP, Parsed, Unparsed};
+use super::objects::FlattenedObjects;
+use super::parse::{self, EXPORT_HELP, ParseFailure, ParsedFile};
 use super::pattern::Pattern;
 use super::sniff::{looks_like_manifest, names_a_kind};
-use super::walk::{Entry, MAX_ENTRIES, MAX_LEVELS, TooFar, walk};
+use super::tree::{YamlNode, YamlRef};
+use super::walk::{MAX_ENTRIES, MAX_LEVELS, WalkEntry, WalkLimitError, walk_directory};
 use super::yaml::MAX_DOCUMENTS;
-use super::{damage, inner_form, page, terraform, unrendered};
+use super::{damaged_objects, internal_format, terraform, toml_output, unrendered};
 use crate::config::code as config_code;
 use crate::config::{no_text, utf16};
 
@@ -25,34 +25,34 @@ pub const MAX_BYTES: u64 = 1 << 30;
 /// The maximum number of files below one directory.
 pub const MAX_FILES: usize = MAX_ENTRIES;
 /// Standard input is rejected if no Kubernetes object appears within this many bytes.
-const SNIFFED: usize = 4 << 20;
+const STDIN_SNIFF_BYTES: usize = 4 << 20;
 /// The file name of standard input in messages.
-const STDIN: &str = "<stdin>";
+const STDIN_NAME: &str = "<stdin>";
 
 /// A parsed YAML or JSON document, with the index of its file.
 #[derive(Clone, Debug)]
 pub(super) struct Document {
     pub(super) file: u32,
-    pub(super) node: Node,
+    pub(super) node: YamlNode,
 }
 
 /// A YAML or JSON file in a directory that contributes nothing to the scenario.
 #[derive(Clone, Debug)]
-pub(super) struct Skipped {
+pub(super) struct SkippedFile {
     pub(super) name: String,
     pub(super) reason: &'static str,
 }
 
 /// The end of a file in YAML block style, where no syntax shows whether the file is complete.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct OpenEnd {
+pub(super) struct BlockYamlEnd {
     /// The last line that is not blank.
     pub(super) line: u32,
     pub(super) has_final_newline: bool,
 }
 
 const NOT_A_MANIFEST: &str = "not a Kubernetes manifest";
-const ADVICE: &str = "written by `rollproof advise --patch`";
+const WRITTEN_BY_ADVISE: &str = "written by `rollproof advise --patch`";
 
 /// The parsed input of an import.
 #[derive(Clone, Debug, Default)]
@@ -61,15 +61,15 @@ pub struct Files {
     pub(super) documents: Vec<Document>,
     pub(super) messages: Vec<Message>,
     /// The server version and missing permissions, if the input includes a live cluster.
-    pub(super) live: Option<Live>,
-    pub(super) skipped: Vec<Skipped>,
+    pub(super) live: Option<LiveClusterInfo>,
+    pub(super) skipped: Vec<SkippedFile>,
     pub(super) facts: super::facts::Facts,
     kustomizations: Vec<Kustomization>,
     /// The role of each file in `names`. Known only after all files are read.
-    roles: Vec<Role>,
+    roles: Vec<FileRole>,
     /// The end of each block-style YAML file, by file index. A file that ends with a closing bracket is complete and
     /// has no entry.
-    open_ends: BTreeMap<u32, OpenEnd>,
+    open_ends: BTreeMap<u32, BlockYamlEnd>,
     bytes: u64,
 }
 
@@ -80,20 +80,20 @@ impl Files {
     /// # Errors
     /// Lists every file that is unreadable or damaged.
     pub fn read(paths: &[PathBuf], stdin: &mut dyn Read) -> Result<Files, Unusable> {
-        Files::read_unchecked(paths, stdin, &[]).checked()
+        Files::read_unchecked(paths, stdin, &[]).validate()
     }
 
-    /// Like [`Files::read`], but skips paths that match `exclude` and does not validate. Call [`Files::checked`] after
+    /// Like [`Files::read`], but skips paths that match `exclude` and does not validate. Call [`Files::validate`] after
     /// adding any other input.
     pub(super) fn read_unchecked(paths: &[PathBuf], stdin: &mut dyn Read, exclude: &[Pattern]) -> Files {
         let mut files = Files::default();
         let mut asked = BTreeSet::new();
         for path in paths.iter().filter(|path| asked.insert(path.as_path())) {
             match path.to_str() {
-                Some("-") => files.take_stdin(stdin),
-                _ if path.is_dir() => files.folder(path, exclude),
+                Some("-") => files.read_stdin(stdin),
+                _ if path.is_dir() => files.read_directory(path, exclude),
                 Some(name) if exclude.iter().any(|pattern| pattern.fits(name)) => {}
-                _ => files.file(path, true),
+                _ => files.read_file(path, true),
             }
         }
         files
@@ -105,31 +105,31 @@ impl Files {
     /// Lists every problem that makes the text unreadable.
     pub fn of_text(name: &str, text: &str) -> Result<Files, Unusable> {
         let mut files = Files::default();
-        files.bytes(name.to_owned(), text.as_bytes().to_vec(), true);
-        files.checked()
+        files.parse_bytes(name.to_owned(), text.as_bytes().to_vec(), true);
+        files.validate()
     }
 
     /// Formats the location of a value as `FILE:LINE`.
-    pub(super) fn place(&self, at: At<'_>) -> String {
-        page::place(at.spot(), &self.names)
+    pub(super) fn format_location(&self, at: YamlRef<'_>) -> String {
+        toml_output::format_location(at.location(), &self.names)
     }
 
     /// Returns the kustomize role of the file that contains a value.
-    pub(super) fn role(&self, at: At<'_>) -> &Role {
-        self.roles.get(at.file as usize).unwrap_or(&Role::Standalone)
+    pub(super) fn kustomize_role(&self, at: YamlRef<'_>) -> &FileRole {
+        self.roles.get(at.file as usize).unwrap_or(&FileRole::Standalone)
     }
 
     /// The end of the file that contains a value, unless a closing bracket shows that the file is complete.
-    pub(super) fn open_end(&self, at: At<'_>) -> Option<OpenEnd> {
+    pub(super) fn block_yaml_end(&self, at: YamlRef<'_>) -> Option<BlockYamlEnd> {
         self.open_ends.get(&at.file).copied()
     }
 
     /// Runs the checks that need all files, and fails if any file had an error.
-    pub(super) fn checked(mut self) -> Result<Files, Unusable> {
+    pub(super) fn validate(mut self) -> Result<Files, Unusable> {
         self.remove_patches();
         let mut errors = Vec::new();
         for documents in self.documents.chunk_by(|a, b| a.file == b.file) {
-            errors.extend(damage::check_headers(&Flattened::of(documents), &self));
+            errors.extend(damaged_objects::check_headers(&FlattenedObjects::of(documents), &self));
         }
         self.messages.extend(errors);
         if self.documents.is_empty() {
@@ -143,53 +143,53 @@ impl Files {
 
     /// Removes the documents of kustomize patches, which are not objects of their own.
     fn remove_patches(&mut self) {
-        let kustomize::Resolved { roles, warnings } = kustomize::resolve(&self.kustomizations, &self.names);
+        let kustomize::FileRoles { roles, warnings } = kustomize::assign_file_roles(&self.kustomizations, &self.names);
         self.messages.extend(warnings);
-        self.documents.retain(|document| !matches!(roles[document.file as usize], Role::Patch | Role::Advice));
-        let advice = self.names.iter().zip(&roles).filter(|(_, role)| **role == Role::Advice);
-        self.skipped.extend(advice.map(|(name, _)| Skipped { name: name.clone(), reason: ADVICE }));
+        self.documents.retain(|document| !matches!(roles[document.file as usize], FileRole::Patch | FileRole::Advice));
+        let advice = self.names.iter().zip(&roles).filter(|(_, role)| **role == FileRole::Advice);
+        self.skipped.extend(advice.map(|(name, _)| SkippedFile { name: name.clone(), reason: WRITTEN_BY_ADVISE }));
         self.roles = roles;
     }
 
-    fn error(&mut self, code: &'static str, place: &str, text: impl Into<String>, help: &str) {
+    fn push_error(&mut self, code: &'static str, place: &str, text: impl Into<String>, help: &str) {
         let message = Message::error(code, place, text);
-        self.messages.push(if help.is_empty() { message } else { message.help(help) });
+        self.messages.push(if help.is_empty() { message } else { message.with_help(help) });
     }
 
     /// Reads a directory. Its total size is checked before the first file is opened.
-    fn folder(&mut self, folder: &Path, exclude: &[Pattern]) {
+    fn read_directory(&mut self, folder: &Path, exclude: &[Pattern]) {
         let name = folder.display().to_string();
-        let entries = match walk(folder, exclude) {
+        let entries = match walk_directory(folder, exclude) {
             Ok(entries) => entries,
-            Err(far) => return self.too_far(&name, &far),
+            Err(far) => return self.report_walk_limit(&name, &far),
         };
-        let size = |entry: &Entry| if let Entry::File(_, size) = entry { *size } else { 0 };
+        let size = |entry: &WalkEntry| if let WalkEntry::File(_, size) = entry { *size } else { 0 };
         if entries.iter().map(size).fold(self.bytes, u64::saturating_add) > MAX_BYTES {
-            return self.too_large(&name);
+            return self.report_too_large(&name);
         }
         for entry in &entries {
             let place = |path: &Path| path.display().to_string();
             match entry {
-                Entry::File(path, _) => self.file(path, false),
-                Entry::Chart(path) => self.messages.push(unrendered::chart(&place(path))),
-                Entry::Unreachable { path, error, is_manifest } => {
+                WalkEntry::File(path, _) => self.read_file(path, false),
+                WalkEntry::Chart(path) => self.messages.push(unrendered::chart_warning(&place(path))),
+                WalkEntry::Unreachable { path, error, is_manifest } => {
                     let text = format!("cannot read this path or the target of this symbolic link: {error}");
                     let message = Message::warning(config_code::UNREADABLE, place(path), text)
-                        .help("restore the missing file, or remove the link");
+                        .with_help("restore the missing file, or remove the link");
                     self.messages.push(Message { is_error: *is_manifest, ..message });
                 }
-                Entry::Link(path) => {
+                WalkEntry::Link(path) => {
                     let message = Message::warning(
                         config_code::UNREADABLE,
                         place(path),
                         "skipped this symbolic link to a directory",
                     );
                     self.messages.push(
-                        message.help("if the linked directory contains manifests, pass it as a separate argument"),
+                        message.with_help("if the linked directory contains manifests, pass it as a separate argument"),
                     );
                 }
-                Entry::Closed(path, error) => {
-                    self.error(
+                WalkEntry::Closed(path, error) => {
+                    self.push_error(
                         config_code::UNREADABLE,
                         &place(path),
                         format!("cannot read the directory: {error}"),
@@ -198,142 +198,148 @@ impl Files {
                 }
             }
         }
-        if entries.iter().all(|entry| matches!(entry, Entry::Link(_))) && exclude.is_empty() {
+        if entries.iter().all(|entry| matches!(entry, WalkEntry::Link(_))) && exclude.is_empty() {
             let help = "pass a directory that contains .yaml, .yml or .json files, or pass the files directly";
-            self.error(code::NO_OBJECT, &name, "the directory contains no YAML or JSON files", help);
+            self.push_error(code::NO_OBJECT, &name, "the directory contains no YAML or JSON files", help);
         }
     }
 
-    fn too_far(&mut self, name: &str, far: &TooFar) {
+    fn report_walk_limit(&mut self, name: &str, far: &WalkLimitError) {
         let help = "pass only the directory that contains the manifests, or pass the files directly";
         match far {
-            TooFar::Wide => {
+            WalkLimitError::Wide => {
                 let text = format!("the directory contains more than {MAX_ENTRIES} files and subdirectories");
-                self.error(config_code::TOO_MUCH, name, text, help);
+                self.push_error(config_code::TOO_MUCH, name, text, help);
             }
-            TooFar::Deep(path) => {
+            WalkLimitError::Deep(path) => {
                 let text = format!("directories are nested more than {MAX_LEVELS} levels deep");
-                self.error(config_code::TOO_MUCH, &path.display().to_string(), text, help);
+                self.push_error(config_code::TOO_MUCH, &path.display().to_string(), text, help);
             }
         }
     }
 
-    fn file(&mut self, path: &Path, is_named: bool) {
+    fn read_file(&mut self, path: &Path, is_named: bool) {
         let name = path.display().to_string();
         // Check the file type first, because opening a device can block. A pipe that the user named is still opened.
         let metadata = fs::metadata(path);
         if metadata.as_ref().is_ok_and(|metadata| is_device(metadata.file_type())) {
             let help = "use `-` to read from standard input";
-            return self.error(config_code::UNREADABLE, &name, "this path is a device, not a regular file", help);
+            return self.push_error(config_code::UNREADABLE, &name, "this path is a device, not a regular file", help);
         }
         let size = metadata.map_or(0, |metadata| metadata.len());
         if self.bytes.saturating_add(size) > MAX_BYTES {
-            return self.too_large(&name);
+            return self.report_too_large(&name);
         }
         let mut bytes = Vec::with_capacity(size as usize);
         let left = MAX_BYTES - self.bytes;
         match File::open(path).and_then(|file| file.take(left + 1).read_to_end(&mut bytes)) {
-            Err(error) => self.error(config_code::UNREADABLE, &name, format!("cannot read the file: {error}"), ""),
-            Ok(read) if read as u64 > left => self.too_large(&name),
-            Ok(_) => self.bytes(name, bytes, is_named),
+            Err(error) => self.push_error(config_code::UNREADABLE, &name, format!("cannot read the file: {error}"), ""),
+            Ok(read) if read as u64 > left => self.report_too_large(&name),
+            Ok(_) => self.parse_bytes(name, bytes, is_named),
         }
     }
 
-    fn too_large(&mut self, name: &str) {
+    fn report_too_large(&mut self, name: &str) {
         let text = format!("the input exceeds the import limit of {} MiB in total", MAX_BYTES >> 20);
         let help =
             "export fewer kinds; `rollproof import --print-command` prints a kubectl command for the relevant ones";
-        self.error(config_code::TOO_MUCH, name, text, help);
+        self.push_error(config_code::TOO_MUCH, name, text, help);
     }
 
-    fn take_stdin(&mut self, stdin: &mut dyn Read) {
+    fn read_stdin(&mut self, stdin: &mut dyn Read) {
         let (mut bytes, left) = (Vec::new(), MAX_BYTES - self.bytes);
-        let read = stdin.take(SNIFFED as u64).read_to_end(&mut bytes).and_then(|read| match read < SNIFFED {
-            true => Ok(true),
-            false if !names_a_kind(&bytes) => Ok(false),
-            false => stdin.take(left + 1 - SNIFFED as u64).read_to_end(&mut bytes).map(|_| true),
+        let read = stdin.take(STDIN_SNIFF_BYTES as u64).read_to_end(&mut bytes).and_then(|read| {
+            match read < STDIN_SNIFF_BYTES {
+                true => Ok(true),
+                false if !names_a_kind(&bytes) => Ok(false),
+                false => stdin.take(left + 1 - STDIN_SNIFF_BYTES as u64).read_to_end(&mut bytes).map(|_| true),
+            }
         });
         match read {
             Err(error) => {
-                self.error(config_code::UNREADABLE, STDIN, format!("cannot read standard input: {error}"), "")
+                self.push_error(config_code::UNREADABLE, STDIN_NAME, format!("cannot read standard input: {error}"), "")
             }
-            Ok(false) => self.error(
+            Ok(false) => self.push_error(
                 code::NO_OBJECT,
-                STDIN,
-                format!("no Kubernetes objects found in the first {} MiB of the input", SNIFFED >> 20),
+                STDIN_NAME,
+                format!("no Kubernetes objects found in the first {} MiB of the input", STDIN_SNIFF_BYTES >> 20),
                 EXPORT_HELP,
             ),
-            Ok(true) if bytes.len() as u64 > left => self.too_large(STDIN),
-            Ok(true) => self.bytes(STDIN.to_owned(), bytes, true),
+            Ok(true) if bytes.len() as u64 > left => self.report_too_large(STDIN_NAME),
+            Ok(true) => self.parse_bytes(STDIN_NAME.to_owned(), bytes, true),
         }
     }
 
     /// Parses the contents of one file. `is_named` is false for a file that was found in a directory.
-    pub(super) fn bytes(&mut self, name: String, bytes: Vec<u8>, is_named: bool) {
+    pub(super) fn parse_bytes(&mut self, name: String, bytes: Vec<u8>, is_named: bool) {
         self.bytes += bytes.len() as u64;
         self.names.push(name.clone());
-        let text = match decode(&name, bytes, is_named) {
+        let text = match decode_text(&name, bytes, is_named) {
             Ok(Some(text)) => text,
-            Ok(None) => return self.skipped.push(Skipped { name, reason: NOT_A_MANIFEST }),
+            Ok(None) => return self.skipped.push(SkippedFile { name, reason: NOT_A_MANIFEST }),
             Err(error) => return self.messages.push(error),
         };
         if terraform::is_terraform(&name, &text) {
-            return match terraform::warning(&name, &text) {
+            return match terraform::terraform_warning(&name, &text) {
                 Some(warning) => self.messages.push(warning),
-                None => self.skipped.push(Skipped { name, reason: NOT_A_MANIFEST }),
+                None => self.skipped.push(SkippedFile { name, reason: NOT_A_MANIFEST }),
             };
         }
         if !is_named && unrendered::has_template_name(&name) {
             return match looks_like_manifest(&text) {
-                true => self.messages.push(unrendered::template_file(&name)),
-                false => self.skipped.push(Skipped { name, reason: NOT_A_MANIFEST }),
+                true => self.messages.push(unrendered::template_file_warning(&name)),
+                false => self.skipped.push(SkippedFile { name, reason: NOT_A_MANIFEST }),
             };
         }
         let is_expected = || {
-            let is_kustomization = kustomize::FILE_NAMES.iter().any(|known| Path::new(&name).ends_with(known));
+            let is_kustomization =
+                kustomize::KUSTOMIZATION_FILE_NAMES.iter().any(|known| Path::new(&name).ends_with(known));
             is_named || is_kustomization || looks_like_manifest(&text) || parse::is_failed_export(&text)
         };
         match parse::parse(&name, &text) {
             Ok(parsed) if self.documents.len() + parsed.documents.len() > MAX_DOCUMENTS => {
-                self.messages.push(parse::too_many_documents(&name));
+                self.messages.push(parse::too_many_documents_error(&name));
             }
-            Ok(parsed) => self.add(name, &text, parsed, is_named),
-            Err(Unparsed::Template { place }) if is_expected() || unrendered::has_top_level_action(&text) => {
-                self.messages.push(unrendered::template(&place));
+            Ok(parsed) => self.add_documents(name, &text, parsed, is_named),
+            Err(ParseFailure::Template { place })
+                if is_expected() || unrendered::has_top_level_template_action(&text) =>
+            {
+                self.messages.push(unrendered::template_warning(&place));
             }
-            Err(Unparsed::Invalid(error)) if is_expected() => self.messages.push(error),
-            Err(Unparsed::Template { .. } | Unparsed::Invalid(_)) => {
-                self.skipped.push(Skipped { name, reason: NOT_A_MANIFEST });
+            Err(ParseFailure::Invalid(error)) if is_expected() => self.messages.push(error),
+            Err(ParseFailure::Template { .. } | ParseFailure::Invalid(_)) => {
+                self.skipped.push(SkippedFile { name, reason: NOT_A_MANIFEST });
             }
         }
     }
 
     /// Adds the documents of the last file in `names`.
-    fn add(&mut self, name: String, text: &str, parsed: Parsed, is_named: bool) {
+    fn add_documents(&mut self, name: String, text: &str, parsed: ParsedFile, is_named: bool) {
         let file = self.names.len() as u32 - 1;
         let (first, known_kustomizations) = (self.documents.len(), self.kustomizations.len());
-        let is_empty = parsed.documents.iter().all(Node::is_null);
+        let is_empty = parsed.documents.iter().all(YamlNode::is_null);
         for node in parsed.documents.into_iter().filter(|node| !node.is_null()) {
-            let node = if inner_form::is_inner(&node) { inner_form::outer(node) } else { node };
-            if let Some(kustomization) = Kustomization::of(At { file, node: &node }, &name, text) {
+            let node =
+                if internal_format::is_internal_format(&node) { internal_format::to_api_format(node) } else { node };
+            if let Some(kustomization) = Kustomization::of(YamlRef { file, node: &node }, &name, text) {
                 self.kustomizations.push(kustomization);
                 continue;
             }
-            self.messages.extend(unrendered::gitops_resource(&node, &format!("{name}:{}", node.line)));
+            self.messages.extend(unrendered::gitops_resource_warning(&node, &format!("{name}:{}", node.line)));
             self.documents.push(Document { file, node });
         }
         let documents = &self.documents[first..];
-        if !Flattened::of(documents).is_manifest() && known_kustomizations == self.kustomizations.len() {
+        if !FlattenedObjects::of(documents).is_manifest() && known_kustomizations == self.kustomizations.len() {
             if !is_named && !is_empty {
-                return self.skipped.push(Skipped { name, reason: NOT_A_MANIFEST });
+                return self.skipped.push(SkippedFile { name, reason: NOT_A_MANIFEST });
             }
-            let compose = documents.iter().find_map(|document| unrendered::compose_file(&document.node, &name));
+            let compose = documents.iter().find_map(|document| unrendered::compose_file_warning(&document.node, &name));
             let empty = || Message::warning(code::NO_OBJECT, &name, "the file contains no Kubernetes objects");
             return self.messages.push(compose.unwrap_or_else(empty));
         }
         if !text.trim_end().ends_with([']', '}']) {
             let line = text.trim_end().lines().count() as u32;
-            self.open_ends.insert(file, OpenEnd { line, has_final_newline: text.ends_with('\n') });
+            self.open_ends.insert(file, BlockYamlEnd { line, has_final_newline: text.ends_with('\n') });
         }
         for duplicate in parsed.duplicate_keys {
             let key = duplicate.key.map(|key| format!(" `{key}`")).unwrap_or_default();
@@ -345,17 +351,17 @@ impl Files {
 
 /// Decodes UTF-8 or UTF-16 and removes byte order marks. Returns `None` for text in another encoding that was found in
 /// a directory and is not a manifest.
-fn decode(name: &str, bytes: Vec<u8>, is_named: bool) -> Result<Option<String>, Message> {
+fn decode_text(name: &str, bytes: Vec<u8>, is_named: bool) -> Result<Option<String>, Message> {
     let text = match (utf16(&bytes), no_text(&bytes)) {
         (Some(text), _) => text,
-        (None, Some((what, help))) => return Err(Message::error(config_code::ENCODING, name, what).help(help)),
+        (None, Some((what, help))) => return Err(Message::error(config_code::ENCODING, name, what).with_help(help)),
         (None, None) => match String::from_utf8(bytes) {
             Ok(text) => text,
             Err(error) if is_named || looks_like_manifest(&String::from_utf8_lossy(error.as_bytes())) => {
                 let valid = &error.as_bytes()[..error.utf8_error().valid_up_to()];
                 let place = format!("{name}:{}", valid.split(|byte| *byte == b'\n').count());
                 let error = Message::error(config_code::ENCODING, place, "this line is not valid UTF-8");
-                return Err(error.help("save the file as UTF-8"));
+                return Err(error.with_help("save the file as UTF-8"));
             }
             Err(_) => return Ok(None),
         },

@@ -8,22 +8,22 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use super::message::{Message, code};
-use super::program::{self, Output, RunError};
+use super::subprocess::{self, ProgramOutput, RunError};
 
 /// The time limit for kustomize or helm. An estimate: enough to clone the remote bases of a kustomization.
 const TIME_LIMIT: Duration = Duration::from_secs(300);
 
 /// The file names that mark a directory as a kustomization or a Helm chart, in order of precedence.
-const MARKERS: [(&str, Tool); 4] = [
-    ("kustomization.yaml", Tool::Kustomize),
-    ("kustomization.yml", Tool::Kustomize),
-    ("Kustomization", Tool::Kustomize),
-    ("Chart.yaml", Tool::Helm),
+const MARKER_FILES: [(&str, RenderTool); 4] = [
+    ("kustomization.yaml", RenderTool::Kustomize),
+    ("kustomization.yml", RenderTool::Kustomize),
+    ("Kustomization", RenderTool::Kustomize),
+    ("Chart.yaml", RenderTool::Helm),
 ];
 
 /// Phrases in the tools' errors, and the cause that each indicates. The errors themselves are never shown, because
 /// they quote patches and values.
-const CAUSES: [(&str, &str); 6] = [
+const KNOWN_ERROR_CAUSES: [(&str, &str); 6] = [
     ("--enable-helm", "the kustomization inflates a Helm chart, which rollproof does not enable"),
     ("external plugins disabled", "the kustomization needs a plugin or function, which rollproof does not enable"),
     ("missing in charts/", "the chart's dependencies are missing; run `helm dependency build` first"),
@@ -33,27 +33,27 @@ const CAUSES: [(&str, &str); 6] = [
 ];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Tool {
+enum RenderTool {
     Kustomize,
     Helm,
 }
 
 /// A directory that kustomize or helm can render.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Renderable {
+pub(super) struct RenderableDir {
     directory: PathBuf,
-    tool: Tool,
+    tool: RenderTool,
 }
 
-impl Renderable {
+impl RenderableDir {
     /// Recognizes a kustomization or a chart, given as its directory or as its `kustomization.yaml` or `Chart.yaml`.
     /// Subdirectories are not searched: a base and its overlays are alternatives, and only the user can choose.
-    pub(super) fn at(path: &Path) -> Option<Renderable> {
-        MARKERS.iter().find_map(|&(marker, tool)| {
+    pub(super) fn detect(path: &Path) -> Option<RenderableDir> {
+        MARKER_FILES.iter().find_map(|&(marker, tool)| {
             let file = if path.is_dir() { path.join(marker) } else { path.to_owned() };
             let parent = file.parent().filter(|_| file.ends_with(marker) && file.is_file())?;
             let directory = if parent.as_os_str().is_empty() { Path::new(".") } else { parent };
-            Some(Renderable { directory: directory.to_owned(), tool })
+            Some(RenderableDir { directory: directory.to_owned(), tool })
         })
     }
 
@@ -69,37 +69,37 @@ impl Renderable {
             // The leading `./` keeps the tool from taking the directory for a flag or a repository URL.
             command.args(arguments).arg(Path::new(".").join(&self.directory));
             let shown = format!("{} {} {place}", command.get_program().display(), arguments.join(" "));
-            program::run(&mut command, TIME_LIMIT, stop).map(|output| manifests(output, &shown, &place))
+            subprocess::run(&mut command, TIME_LIMIT, stop).map(|output| manifests_from_output(output, &shown, &place))
         };
         match self.tool {
-            Tool::Helm => {
+            RenderTool::Helm => {
                 let mut helm = Command::new("helm");
                 helm.env("HELM_NO_PLUGINS", "1");
                 // Test hooks are bare pods that never run in production.
-                attempt(helm, &["template", "--skip-tests"]).map_err(|error| error.message("helm", &place))?
+                attempt(helm, &["template", "--skip-tests"]).map_err(|error| error.to_message("helm", &place))?
             }
-            Tool::Kustomize => match attempt(Command::new("kustomize"), &["build"]) {
-                Err(RunError::NotInstalled) => attempt(program::kubectl(), &["kustomize"]),
+            RenderTool::Kustomize => match attempt(Command::new("kustomize"), &["build"]) {
+                Err(RunError::NotInstalled) => attempt(subprocess::kubectl_command(), &["kustomize"]),
                 ran => ran,
             }
-            .map_err(|error| error.message("kustomize", &place))?,
+            .map_err(|error| error.to_message("kustomize", &place))?,
         }
     }
 }
 
-fn manifests(output: Output, command: &str, place: &str) -> Result<Vec<u8>, Message> {
+fn manifests_from_output(output: ProgramOutput, command: &str, place: &str) -> Result<Vec<u8>, Message> {
     let error = |text: String| Message::error(code::PROGRAM, place, text);
     if !output.succeeded {
-        let cause = CAUSES.iter().find(|(phrase, _)| output.stderr.contains(phrase));
+        let cause = KNOWN_ERROR_CAUSES.iter().find(|(phrase, _)| output.stderr.contains(phrase));
         let cause = cause.map(|(_, cause)| format!(": {cause}")).unwrap_or_default();
-        return Err(error(format!("`{command}` failed{cause}")).help(
+        return Err(error(format!("`{command}` failed{cause}")).with_help(
             "run that command to see its error, which is hidden here because it can quote configuration values;\n\
              if it needs more flags, pipe its output to rollproof and pass `-` instead of the directory",
         ));
     }
     if output.stdout.trim_ascii().is_empty() {
         return Err(error(format!("`{command}` printed no manifests"))
-            .help("render the directory with the values that you deploy, and pipe the output to rollproof"));
+            .with_help("render the directory with the values that you deploy, and pipe the output to rollproof"));
     }
     Ok(output.stdout)
 }

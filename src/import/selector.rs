@@ -1,40 +1,41 @@
 //! Reads label selectors from Kubernetes objects.
 
-use super::node::At;
+use super::tree::YamlRef;
 pub use crate::config::selector::Selector;
-use crate::config::selector::{Rule, Test};
+use crate::config::selector::{Operator, Requirement};
 
 impl Selector {
     /// Reads a LabelSelector with `matchLabels` and `matchExpressions`. An empty selector matches everything.
-    pub(super) fn of(at: At<'_>) -> Selector {
-        let mut selector = Selector::plain(at.key("matchLabels"));
-        selector.expressions(at.list("matchExpressions"));
+    pub(super) fn from_label_selector(at: YamlRef<'_>) -> Selector {
+        let mut selector = Selector::from_label_map(at.field("matchLabels"));
+        selector.add_expressions(at.items_at("matchExpressions"));
         selector
     }
 
     /// Reads a plain map of labels, such as a Service's `selector` or a `nodeSelector`.
-    pub(super) fn plain(at: Option<At<'_>>) -> Selector {
-        let rule = |(key, value): (&str, At<'_>)| Rule {
+    pub(super) fn from_label_map(at: Option<YamlRef<'_>>) -> Selector {
+        let rule = |(key, value): (&str, YamlRef<'_>)| Requirement {
             key: key.to_owned(),
-            test: Test::In(vec![value.text().unwrap_or_default().to_owned()]),
+            test: Operator::In(vec![value.text().unwrap_or_default().to_owned()]),
         };
-        Selector { rules: at.into_iter().flat_map(At::entries).map(rule).collect() }
+        Selector { rules: at.into_iter().flat_map(YamlRef::entries).map(rule).collect() }
     }
 
     /// Adds requirements of the form `{key, operator, values}`.
-    pub(super) fn expressions<'a>(&mut self, all: impl Iterator<Item = At<'a>>) {
+    pub(super) fn add_expressions<'a>(&mut self, all: impl Iterator<Item = YamlRef<'a>>) {
         for at in all {
-            let values: Vec<String> = at.list("values").filter_map(|value| Some(value.text()?.to_owned())).collect();
+            let values: Vec<String> =
+                at.items_at("values").filter_map(|value| Some(value.text()?.to_owned())).collect();
             let number = || values.first().and_then(|value| value.parse().ok()).unwrap_or_default();
             let test = match at.text_at("operator") {
-                Some("NotIn") => Test::NotIn(values),
-                Some("Exists") => Test::Exists,
-                Some("DoesNotExist") => Test::Missing,
-                Some("Gt") => Test::Above(number()),
-                Some("Lt") => Test::Below(number()),
-                Some(_) | None => Test::In(values),
+                Some("NotIn") => Operator::NotIn(values),
+                Some("Exists") => Operator::Exists,
+                Some("DoesNotExist") => Operator::Missing,
+                Some("Gt") => Operator::Above(number()),
+                Some("Lt") => Operator::Below(number()),
+                Some(_) | None => Operator::In(values),
             };
-            self.rules.push(Rule { key: at.text_at("key").unwrap_or_default().to_owned(), test });
+            self.rules.push(Requirement { key: at.text_at("key").unwrap_or_default().to_owned(), test });
         }
     }
 }

@@ -3,33 +3,37 @@
 //!
 //! Source: kubernetes `pkg/apis/core/validation/validation.go`, `validateSleepAction`.
 
-use super::apps::termination::DEFAULT_GRACE;
+use super::apps::termination::DEFAULT_GRACE_SECONDS;
 use super::kinds::Kind;
-use super::kustomize::Role;
+use super::kustomize::FileRole;
 use super::message::{Message, code};
-use super::objects::{Object, makes_pods};
+use super::objects::{Object, is_workload_kind};
 use super::read::Files;
 
 /// Returns an error for each `sleep` hook that is longer than its pod's termination grace period.
-pub(super) fn check(objects: &[Object<'_>], files: &Files) -> Vec<Message> {
+pub(super) fn check_sleep_hooks(objects: &[Object<'_>], files: &Files) -> Vec<Message> {
     let mut errors = Vec::new();
     // A kustomization that is not built may raise the grace period.
-    for object in objects.iter().filter(|it| makes_pods(it.kind) && *files.role(it.at) == Role::Standalone) {
+    for object in
+        objects.iter().filter(|it| is_workload_kind(it.kind) && *files.kustomize_role(it.at) == FileRole::Standalone)
+    {
         let Some(pod) = object.at.get(if object.kind == Kind::Pod { "spec" } else { "spec.template.spec" }) else {
             continue;
         };
-        let grace = pod.count_at("terminationGracePeriodSeconds").unwrap_or(DEFAULT_GRACE);
-        for container in pod.list("containers").chain(pod.list("initContainers")) {
+        let grace = pod.u64_at("terminationGracePeriodSeconds").unwrap_or(DEFAULT_GRACE_SECONDS);
+        for container in pod.items_at("containers").chain(pod.items_at("initContainers")) {
             for hook in ["preStop", "postStart"] {
-                let Some(at) = container.key("lifecycle").and_then(|it| it.key(hook)?.key("sleep")) else { continue };
-                let Some(seconds) = at.count_at("seconds").filter(|seconds| *seconds > grace) else { continue };
+                let Some(at) = container.field("lifecycle").and_then(|it| it.field(hook)?.field("sleep")) else {
+                    continue;
+                };
+                let Some(seconds) = at.u64_at("seconds").filter(|seconds| *seconds > grace) else { continue };
                 let text = format!(
                     "the {hook} hook of {} sleeps for {seconds} s, but the termination grace period is {grace} s, so \
                      the API server rejects the pod spec",
-                    object.title()
+                    object.display_name()
                 );
                 let help = format!("set terminationGracePeriodSeconds to more than {seconds}, or shorten the sleep");
-                errors.push(Message::error(code::DAMAGED, files.place(at), text).help(help));
+                errors.push(Message::error(code::DAMAGED, files.format_location(at), text).with_help(help));
             }
         }
     }

@@ -31,24 +31,24 @@ pub fn is_manifests(bytes: &[u8]) -> bool {
 /// Whether the bytes contain both a type field such as `apiVersion` and a `metadata` field. A stream without these two
 /// fields in its first megabytes is unlikely to contain Kubernetes objects.
 pub fn names_a_kind(bytes: &[u8]) -> bool {
-    const KIND: [&[u8]; 4] = [b"apiVersion", b"\"kind\"", b"a\0p\0i\0V\0", b"\"Items\""];
-    const DATA: [&[u8]; 3] = [b"metadata", b"m\0e\0t\0a\0d\0", b"\"ObjectMeta\""];
+    const TYPE_MARKERS: [&[u8]; 4] = [b"apiVersion", b"\"kind\"", b"a\0p\0i\0V\0", b"\"Items\""];
+    const METADATA_MARKERS: [&[u8]; 3] = [b"metadata", b"m\0e\0t\0a\0d\0", b"\"ObjectMeta\""];
     let names = |words: &[&[u8]]| (0..bytes.len()).any(|at| words.iter().any(|word| bytes[at..].starts_with(word)));
-    names(&KIND) && names(&DATA)
+    names(&TYPE_MARKERS) && names(&METADATA_MARKERS)
 }
 
 /// Whether text that does not parse was meant to be a manifest, as opposed to another tool's YAML or JSON.
 pub(super) fn looks_like_manifest(text: &str) -> bool {
     // Azure templates and Grafana have an `apiVersion` too, but their values start with a digit.
-    let has_api = values_of(text, "apiVersion").any(|value| !value.starts_with(|c: char| c.is_ascii_digit()));
-    let has = |key: &str| values_of(text, key).next().is_some();
+    let has_api = values_of_key(text, "apiVersion").any(|value| !value.starts_with(|c: char| c.is_ascii_digit()));
+    let has = |key: &str| values_of_key(text, key).next().is_some();
     let mut code = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
     let is_stub = code.clone().next().is_some() && code.all(is_truncated_header);
     has_api || has("kind") && (has("metadata") || has("spec")) || is_stub
 }
 
 /// The text after each occurrence of `key` as a YAML or JSON key.
-fn values_of<'t>(text: &'t str, key: &'t str) -> impl Iterator<Item = &'t str> {
+fn values_of_key<'t>(text: &'t str, key: &'t str) -> impl Iterator<Item = &'t str> {
     const PADDING: [char; 4] = ['"', '\'', ' ', '\t'];
     text.match_indices(key).filter_map(move |(at, _)| {
         let value = text[at + key.len()..].trim_start_matches(PADDING).strip_prefix(':')?;
@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn manifests_and_scenarios_are_told_apart_by_how_they_begin() {
+    fn manifests_and_scenarios_are_distinguished_by_their_first_lines() {
         for text in [
             "apiVersion: v1\n",
             "# x = 1\n---\nkind: List\n",

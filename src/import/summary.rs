@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use serde_json::json;
 
-use super::compose::Composed;
-use super::gaps::{self, Reported};
+use super::compose::ScenarioTables;
+use super::gaps::{self, ReportedGap};
 use super::kinds::Kind;
 use super::message::Message;
 use super::objects::Object;
-use super::page::{page, place};
-use super::read::{Files, Skipped};
-use super::sheet::{Origin, Table};
+use super::read::{Files, SkippedFile};
+use super::tables::{Origin, Table};
+use super::toml_output::{format_location, render_scenario};
 use super::workload::Workload;
 
 /// The number of values in an imported scenario, by origin.
@@ -48,18 +48,18 @@ pub struct Imported {
     kinds: Vec<(String, usize, Kind)>,
     pub(super) tables: Vec<Table>,
     names: Vec<String>,
-    skipped: Vec<Skipped>,
-    gaps: Vec<Reported>,
+    skipped: Vec<SkippedFile>,
+    gaps: Vec<ReportedGap>,
     /// The path of the facts file; empty without one.
     facts_file: String,
 }
 
-pub(super) fn imported(
+pub(super) fn build_result(
     files: &Files,
     objects: &[Object<'_>],
-    composed: Composed,
+    composed: ScenarioTables,
     messages: Vec<Message>,
-    gaps: Vec<Reported>,
+    gaps: Vec<ReportedGap>,
 ) -> Imported {
     let mut kinds: BTreeMap<(Kind, &str), usize> = BTreeMap::new();
     for object in objects {
@@ -77,7 +77,9 @@ pub(super) fn imported(
         }
     }
     Imported {
-        scenario: page(&composed.tables, &files.names) + &gaps::toml(&gaps) + &super::assumed::text(&composed.tables),
+        scenario: render_scenario(&composed.tables, &files.names)
+            + &gaps::render_gaps(&gaps)
+            + &super::assumed::render_assumed(&composed.tables),
         messages,
         counts,
         apps: composed.apps,
@@ -97,7 +99,7 @@ pub(super) fn imported(
 impl Imported {
     /// The messages that the scenario does not repeat in a `[[gap]]` table of unsimulated input.
     pub fn warnings(&self) -> impl Iterator<Item = &Message> {
-        self.messages.iter().filter(|message| gaps::topic_of(message).is_none())
+        self.messages.iter().filter(|message| gaps::gap_id_prefix(message).is_none())
     }
 
     /// Summarizes the counts of objects, workloads, nodes, values and gaps (unsimulated input) in one line.
@@ -130,7 +132,7 @@ impl Imported {
         let widest = self.kinds.iter().map(|(word, ..)| word.len()).max().unwrap_or_default().min(40);
         let mut text = String::new();
         for (word, count, kind) in &self.kinds {
-            text.push_str(&format!("{count:>6}  {:<widest$}  {}\n", crate::config::escaped(word), kind.said()));
+            text.push_str(&format!("{count:>6}  {:<widest$}  {}\n", crate::config::escaped(word), kind.summary_text()));
         }
         let mut reasons: BTreeMap<&str, usize> = BTreeMap::new();
         self.skipped.iter().for_each(|file| *reasons.entry(file.reason).or_default() += 1);
@@ -152,7 +154,7 @@ impl Imported {
         for table in &self.tables {
             for row in &table.rows {
                 let (origin, detail) = match &row.origin {
-                    Origin::Taken(spot) => ("taken", place(*spot, &self.names)),
+                    Origin::Taken(spot) => ("taken", format_location(*spot, &self.names)),
                     Origin::Guessed(reason) => ("guessed", reason.clone()),
                     Origin::Asked(option) => ("asked", (*option).to_owned()),
                 };
@@ -162,12 +164,14 @@ impl Imported {
                 );
             }
             for one in &table.lost {
-                let place = place(one.spot, &self.names);
+                let place = format_location(one.spot, &self.names);
                 lost.push(json!({ "table": table.header, "field": one.field, "reason": one.reason, "place": place }));
             }
         }
-        let kinds =
-            self.kinds.iter().map(|(word, count, kind)| json!({ "kind": word, "count": count, "what": kind.said() }));
+        let kinds = self
+            .kinds
+            .iter()
+            .map(|(word, count, kind)| json!({ "kind": word, "count": count, "what": kind.summary_text() }));
         let messages = self.messages.iter().map(|message| {
             json!({ "code": message.code, "place": message.place, "text": message.text, "help": message.help })
         });

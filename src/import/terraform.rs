@@ -6,7 +6,7 @@ use std::path::Path;
 use super::message::{Message, code};
 
 /// Endings of the resource types that describe a cluster or its nodes, such as `aws_eks_cluster`.
-const RESOURCE_ENDINGS: [&str; 12] = [
+const CLUSTER_RESOURCE_SUFFIXES: [&str; 12] = [
     "_container_cluster",
     "_containerengine_cluster",
     "_eks_cluster",
@@ -22,7 +22,7 @@ const RESOURCE_ENDINGS: [&str; 12] = [
 ];
 
 /// Parts of the sources of public modules that create a cluster, from the registry or from Git.
-const MODULES: [&str; 6] = [
+const CLUSTER_MODULE_SOURCES: [&str; 6] = [
     "terraform-aws-modules/eks/aws",
     "terraform-aws-modules/terraform-aws-eks",
     "/kubernetes-engine/google",
@@ -46,12 +46,12 @@ pub(super) fn is_terraform(name: &str, text: &str) -> bool {
 }
 
 /// The warning for a Terraform file, if it describes a cluster.
-pub(super) fn warning(name: &str, text: &str) -> Option<Message> {
+pub(super) fn terraform_warning(name: &str, text: &str) -> Option<Message> {
     let line = text.lines().position(describes_cluster)? + 1;
     let text = "this Terraform file describes a cluster, but rollproof does not read Terraform, so it has not seen \
                 the file's node pools and upgrade settings";
     let help = "read the cluster with --context NAME, or set `[[node_pool]]` and `[strategy]` in the imported scenario";
-    Some(Message::warning(code::TERRAFORM, format!("{name}:{line}"), text).help(help))
+    Some(Message::warning(code::TERRAFORM, format!("{name}:{line}"), text).with_help(help))
 }
 
 /// Whether a line of Terraform declares a cluster or node pool. `data` blocks and IAM submodules do not count.
@@ -60,8 +60,9 @@ fn describes_cluster(line: &str) -> bool {
     let mut strings = line.split('"').skip(1).step_by(2);
     if line.starts_with("source") {
         let is_access_only = ["aws-auth", "workload-identity", "modules/auth"].iter().any(|name| line.contains(name));
-        return !is_access_only && MODULES.iter().any(|module| line.contains(module));
+        return !is_access_only && CLUSTER_MODULE_SOURCES.iter().any(|module| line.contains(module));
     }
     (line.starts_with("resource") || line.starts_with(['{', '"']))
-        && strings.any(|word| RESOURCE_ENDINGS.iter().any(|ending| word.ends_with(ending)) && !word.contains('.'))
+        && strings
+            .any(|word| CLUSTER_RESOURCE_SUFFIXES.iter().any(|ending| word.ends_with(ending)) && !word.contains('.'))
 }

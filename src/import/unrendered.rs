@@ -1,75 +1,79 @@
 //! Input that a tool must render before it becomes manifests. Each warning names the command that does so.
 
-use super::kinds::is_installer;
+use super::kinds::is_installer_kind;
 use super::message::{Message, code};
-use super::node::Node;
-use crate::config::escape::shell_word;
+use super::tree::YamlNode;
+use crate::config::escape::shell_quote;
 
-fn warning(place: &str, text: &str, help: impl Into<String>) -> Message {
-    Message::warning(code::NOT_RENDERED, place, text).help(help)
+fn not_rendered_warning(place: &str, text: &str, help: impl Into<String>) -> Message {
+    Message::warning(code::NOT_RENDERED, place, text).with_help(help)
 }
 
 /// The warning for a file with Go template actions.
-pub(super) fn template(place: &str) -> Message {
+pub(super) fn template_warning(place: &str) -> Message {
     let help = "pass the chart's directory with --render, or run `helm template CHART | rollproof import -`";
-    warning(place, "the file is an unrendered template (it contains `{{ }}`)", help)
+    not_rendered_warning(place, "the file is an unrendered template (it contains `{{ }}`)", help)
 }
 
 /// Whether a file name is that of a Jsonnet program or of a manifest's template, such as `pdb.yaml.j2`.
 pub(super) fn has_template_name(name: &str) -> bool {
-    const ENDINGS: [&str; 8] = ["envsubst", "erb", "gotmpl", "j2", "jinja", "template", "tmpl", "tpl"];
+    const TEMPLATE_EXTENSIONS: [&str; 8] = ["envsubst", "erb", "gotmpl", "j2", "jinja", "template", "tmpl", "tpl"];
     name.rsplit_once('.').is_some_and(|(stem, ending)| {
         ending == "jsonnet"
-            || ENDINGS.contains(&ending) && [".yaml", ".yml", ".json"].iter().any(|it| stem.ends_with(it))
+            || TEMPLATE_EXTENSIONS.contains(&ending) && [".yaml", ".yml", ".json"].iter().any(|it| stem.ends_with(it))
     })
 }
 
 /// The warning for a file whose extension marks it as a template.
-pub(super) fn template_file(place: &str) -> Message {
+pub(super) fn template_file_warning(place: &str) -> Message {
     let help = "pass the rendered manifests instead of this file, or read the live cluster with --context";
-    warning(place, "the file is an unrendered template of Kubernetes objects", help)
+    not_rendered_warning(place, "the file is an unrendered template of Kubernetes objects", help)
 }
 
 /// The warning for a replica count that is a shell-style variable.
-pub(super) fn variable(place: &str) -> Message {
+pub(super) fn variable_warning(place: &str) -> Message {
     let help = "substitute the variables first, for example with `envsubst`";
-    warning(place, "`replicas` is an unsubstituted variable, so the replica count is unknown", help)
+    not_rendered_warning(place, "`replicas` is an unsubstituted variable, so the replica count is unknown", help)
 }
 
 /// The warning for the directory of a Helm chart.
-pub(super) fn chart(folder: &str) -> Message {
+pub(super) fn chart_warning(folder: &str) -> Message {
     let help = format!(
         "pass this directory with --render, or run `helm template {} | rollproof import -`",
-        shell_word(folder)
+        shell_quote(folder)
     );
-    warning(folder, "the directory is an unrendered Helm chart", help)
+    not_rendered_warning(folder, "the directory is an unrendered Helm chart", help)
 }
 
 /// The warning for a kustomization in `folder` that does more than list files.
-pub(super) fn kustomization(place: &str, folder: &str) -> Message {
+pub(super) fn kustomization_warning(place: &str, folder: &str) -> Message {
     let help = format!(
         "pass its directory with --render, or run `kubectl kustomize {} | rollproof import -`",
-        shell_word(folder)
+        shell_quote(folder)
     );
-    warning(place, "rollproof does not apply the patches, bases or generators of this kustomization", help)
+    not_rendered_warning(place, "rollproof does not apply the patches, bases or generators of this kustomization", help)
 }
 
 /// The warning for a partial object that no kustomization in the input lists as a patch.
-pub(super) fn patch(place: &str) -> Message {
+pub(super) fn patch_warning(place: &str) -> Message {
     let help = "build the kustomization that uses it first: `kubectl kustomize DIRECTORY | rollproof import -`";
-    warning(place, "this partial object looks like a kustomize patch, which rollproof does not apply", help)
+    not_rendered_warning(
+        place,
+        "this partial object looks like a kustomize patch, which rollproof does not apply",
+        help,
+    )
 }
 
 /// The warning for a Docker Compose file, if `document` is one.
-pub(super) fn compose_file(document: &Node, place: &str) -> Option<Message> {
+pub(super) fn compose_file_warning(document: &YamlNode, place: &str) -> Option<Message> {
     document.child("services")?;
     let help = "convert the file to Kubernetes manifests first: `kompose convert`";
-    Some(warning(place, "this is a Docker Compose file, not a Kubernetes manifest", help))
+    Some(not_rendered_warning(place, "this is a Docker Compose file, not a Kubernetes manifest", help))
 }
 
 /// The warning for a GitOps resource that deploys objects from another source, if `document` is one.
-pub(super) fn gitops_resource(document: &Node, place: &str) -> Option<Message> {
-    let text = |key: &str| document.child(key).and_then(Node::text);
+pub(super) fn gitops_resource_warning(document: &YamlNode, place: &str) -> Option<Message> {
+    let text = |key: &str| document.child(key).and_then(YamlNode::text);
     let (resource, help) = match (text("apiVersion")?.rsplit_once('/')?.0, text("kind")?) {
         ("helm.toolkit.fluxcd.io", "HelmRelease") => {
             ("Flux HelmRelease", "render the chart with `helm template`, or read the live cluster with --context")
@@ -83,12 +87,12 @@ pub(super) fn gitops_resource(document: &Node, place: &str) -> Option<Message> {
             "render the objects with `argocd app manifests NAME`, or read the live cluster with --context",
         ),
         // A resource with a `uid` was exported from a cluster that has already deployed its objects, or never will.
-        (group, kind) if is_installer(group, kind) && document.child("metadata")?.child("uid").is_none() => {
+        (group, kind) if is_installer_kind(group, kind) && document.child("metadata")?.child("uid").is_none() => {
             (kind, "add the rendered objects in its place, or read the live cluster with --context")
         }
         _ => return None,
     };
-    Some(warning(place, &format!("rollproof cannot read the objects that this {resource} deploys"), help))
+    Some(not_rendered_warning(place, &format!("rollproof cannot read the objects that this {resource} deploys"), help))
 }
 
 /// Whether a template action explains a syntax error in the line that starts at byte `line_start`.
@@ -100,16 +104,16 @@ pub(super) fn is_template(text: &str, line_start: usize) -> bool {
     let previous = text[..line_start].lines().rev().find(|line| !line.trim().is_empty()).unwrap_or_default();
     let is_indented_by_tab = line.trim_start_matches(' ').starts_with('\t');
     let is_near = line.contains("{{") || previous.trim_start().starts_with("{{");
-    is_near && !is_indented_by_tab || has_top_level_action(text)
+    is_near && !is_indented_by_tab || has_top_level_template_action(text)
 }
 
 /// Whether a line starts with a Go or Jinja template action, which is never valid in a manifest.
-pub(super) fn has_top_level_action(text: &str) -> bool {
+pub(super) fn has_top_level_template_action(text: &str) -> bool {
     text.lines().any(|line| line.starts_with("{{") || line.starts_with("{%"))
 }
 
 /// Whether the text is the default table output of `kubectl get`.
-pub(super) fn is_table(text: &str) -> bool {
+pub(super) fn is_kubectl_table(text: &str) -> bool {
     let first = text.lines().find(|line| !line.trim().is_empty()).unwrap_or_default();
     let mut columns = first.split_whitespace();
     matches!(columns.next(), Some("NAME" | "NAMESPACE")) && columns.all(|column| !column.contains(char::is_lowercase))
@@ -120,7 +124,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_braces_that_explain_the_error_make_a_template() {
+    fn file_is_a_template_only_if_braces_explain_the_syntax_error() {
         assert!(is_template("replicas: {{ .Values.replicas }}\n", 0));
         assert!(is_template("a: [\n{{- if .Values.enabled }}\n", 0));
         assert!(!is_template("a: [\nb: |\n  Pod {{ $labels.pod }} is down\n", 0));
@@ -129,13 +133,13 @@ mod tests {
     #[test]
     fn suggested_commands_quote_the_directory() {
         let help = |message: Message| message.help.unwrap_or_default();
-        assert!(help(chart("my chart; touch x")).contains("helm template 'my chart; touch x' |"));
-        assert!(help(kustomization("k:1", "it's\n")).contains("kubectl kustomize 'it'\\''s\\n' |"));
+        assert!(help(chart_warning("my chart; touch x")).contains("helm template 'my chart; touch x' |"));
+        assert!(help(kustomization_warning("k:1", "it's\n")).contains("kubectl kustomize 'it'\\''s\\n' |"));
     }
 
     #[test]
-    fn a_table_for_people_is_recognised() {
-        assert!(is_table("NAMESPACE  NAME  READY  UP-TO-DATE\ndefault  web  3/3  3\n"));
-        assert!(!is_table("NAME: web\n") && !is_table("name ready\n"));
+    fn kubectl_table_output_is_recognized() {
+        assert!(is_kubectl_table("NAMESPACE  NAME  READY  UP-TO-DATE\ndefault  web  3/3  3\n"));
+        assert!(!is_kubectl_table("NAME: web\n") && !is_kubectl_table("name ready\n"));
     }
 }

@@ -3,20 +3,20 @@
 
 use std::collections::BTreeSet;
 
-use super::apps::operated::is_pods;
+use super::apps::operator_workloads::is_operator_workload;
 use super::kinds::Kind;
 use super::message::{Message, code};
-use super::node::{At, Value};
-use super::objects::{Object, makes_pods};
-use super::quantity::{mebibytes, millicores};
+use super::objects::{Object, is_workload_kind};
+use super::quantity::{parse_mebibytes, parse_millicores};
 use super::read::Files;
+use super::tree::{YamlRef, YamlValue};
 use super::unrendered;
 use crate::config::Resource;
 use crate::config::quantity::span;
 
 /// The type that a field must have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Expected {
+enum FieldType {
     /// An integer from 0 to `i32::MAX`.
     Count,
     /// Any integer, including a negative one.
@@ -36,9 +36,9 @@ enum Expected {
     Collection,
 }
 
-impl Expected {
+impl FieldType {
     /// The type of a field of a workload, pod, PodDisruptionBudget, Service, autoscaler, quota or Node.
-    fn of_field(key: &str) -> Option<Expected> {
+    fn of_field(key: &str) -> Option<FieldType> {
         Some(match key {
             "replicas"
             | "minReplicas"
@@ -54,15 +54,15 @@ impl Expected {
             | "timeoutSeconds"
             | "seconds"
             | "successThreshold"
-            | "failureThreshold" => Expected::Count,
-            "terminationGracePeriodSeconds" | "tolerationSeconds" | "priority" => Expected::Integer,
-            "minAvailable" | "maxUnavailable" => Expected::CountOrPercent(100),
-            "maxSurge" => Expected::CountOrPercent(u32::MAX),
+            | "failureThreshold" => FieldType::Count,
+            "terminationGracePeriodSeconds" | "tolerationSeconds" | "priority" => FieldType::Integer,
+            "minAvailable" | "maxUnavailable" => FieldType::CountOrPercent(100),
+            "maxSurge" => FieldType::CountOrPercent(u32::MAX),
             "requests" | "limits" | "overhead" | "default" | "defaultRequest" | "hard" | "allocatable" | "capacity" => {
-                Expected::Quantities
+                FieldType::Quantities
             }
             "labels" | "annotations" | "matchLabels" | "nodeSelector" | "volumeAttributes" | "options" | "plugins" => {
-                Expected::Labels
+                FieldType::Labels
             }
             "spec"
             | "template"
@@ -85,85 +85,85 @@ impl Expected {
             | "exec"
             | "sleep"
             | "strategy"
-            | "rollingUpdate" => Expected::Collection,
+            | "rollingUpdate" => FieldType::Collection,
             _ => return None,
         })
     }
 
-    fn of_resource(name: &str) -> Expected {
+    fn of_resource(name: &str) -> FieldType {
         match name {
-            "cpu" => Expected::Cpu,
-            "memory" => Expected::Memory,
-            _ => Expected::Quantity,
+            "cpu" => FieldType::Cpu,
+            "memory" => FieldType::Memory,
+            _ => FieldType::Quantity,
         }
     }
 
-    fn accepts(self, at: At<'_>) -> bool {
+    fn accepts(self, at: YamlRef<'_>) -> bool {
         let Some(text) = at.text() else {
-            let is_structured = matches!(self, Expected::Quantities | Expected::Labels | Expected::Collection);
+            let is_structured = matches!(self, FieldType::Quantities | FieldType::Labels | FieldType::Collection);
             return at.node.is_null() || is_structured && at.items().all(|item| item.text().is_none());
         };
-        let is_count = || at.whole().is_some_and(|count| (0..=i64::from(i32::MAX)).contains(&count));
+        let is_count = || at.as_int().is_some_and(|count| (0..=i64::from(i32::MAX)).contains(&count));
         match self {
-            Expected::Count => is_count(),
-            Expected::Integer => at.whole().is_some(),
-            Expected::CountOrPercent(max) => {
+            FieldType::Count => is_count(),
+            FieldType::Integer => at.as_int().is_some(),
+            FieldType::CountOrPercent(max) => {
                 let percent = text.strip_suffix('%').and_then(|number| number.parse::<u32>().ok());
                 is_count() || percent.is_some_and(|percent| percent <= max)
             }
-            Expected::Duration => is_count() || span(text).is_ok(),
-            Expected::Cpu => millicores(text).is_some(),
-            Expected::Memory => mebibytes(text).is_some(),
-            Expected::Quantity => Resource::Memory.read(text).is_some(),
-            Expected::Quantities | Expected::Labels | Expected::Collection => false,
+            FieldType::Duration => is_count() || span(text).is_ok(),
+            FieldType::Cpu => parse_millicores(text).is_some(),
+            FieldType::Memory => parse_mebibytes(text).is_some(),
+            FieldType::Quantity => Resource::Memory.read(text).is_some(),
+            FieldType::Quantities | FieldType::Labels | FieldType::Collection => false,
         }
     }
 
     const fn description(self) -> &'static str {
         match self {
-            Expected::Count => "a non-negative integer without a unit",
-            Expected::Integer => "an integer without a unit",
-            Expected::CountOrPercent(_) => "a non-negative integer or a percentage such as 25%",
-            Expected::Duration => "a duration such as 90s or 10m",
-            Expected::Cpu => "a CPU quantity such as 500m or 2",
-            Expected::Memory | Expected::Quantity => "a quantity such as 256Mi or 1G",
-            Expected::Quantities | Expected::Labels | Expected::Collection => "a mapping or a list of mappings",
+            FieldType::Count => "a non-negative integer without a unit",
+            FieldType::Integer => "an integer without a unit",
+            FieldType::CountOrPercent(_) => "a non-negative integer or a percentage such as 25%",
+            FieldType::Duration => "a duration such as 90s or 10m",
+            FieldType::Cpu => "a CPU quantity such as 500m or 2",
+            FieldType::Memory | FieldType::Quantity => "a quantity such as 256Mi or 1G",
+            FieldType::Quantities | FieldType::Labels | FieldType::Collection => "a mapping or a list of mappings",
         }
     }
 }
 
 /// Whether `key` is one of the fields of built-in kinds that this module checks.
 pub(super) fn is_checked_field(key: &str) -> bool {
-    Expected::of_field(key).is_some()
+    FieldType::of_field(key).is_some()
 }
 
 /// A value that does not have the type of its field.
-struct Unreadable<'a> {
+struct InvalidValue<'a> {
     key: &'a str,
-    at: At<'a>,
-    expected: Expected,
+    at: YamlRef<'a>,
+    expected: FieldType,
 }
 
 /// Reports each unreadable value as an error, except for two forms of unrendered input, which get one warning per file:
 /// an object with a quoted `{{ }}` action is removed, and a `$VARIABLE` in `replicas` leaves the count to be assumed.
-pub(super) fn check(objects: &mut Vec<Object<'_>>, files: &Files) -> Vec<Message> {
+pub(super) fn check_values(objects: &mut Vec<Object<'_>>, files: &Files) -> Vec<Message> {
     let (mut messages, mut unrendered_files) = (Vec::new(), BTreeSet::new());
     objects.retain(|object| {
         let mut keep = true;
-        for Unreadable { key, at, expected } in unreadable_values(object) {
-            let (place, text) = (files.place(at), at.text().unwrap_or_default());
+        for InvalidValue { key, at, expected } in invalid_values(object) {
+            let (place, text) = (files.format_location(at), at.text().unwrap_or_default());
             let warning = if text.contains("{{") {
                 keep = false;
-                unrendered::template(&place)
+                unrendered::template_warning(&place)
             } else if key == "replicas" && text.starts_with('$') {
-                unrendered::variable(&place)
+                unrendered::variable_warning(&place)
             } else {
                 let help = match text.contains('$') {
                     true => "substitute the variable first, for example with `envsubst`",
                     false => "correct the value; the API server rejects it too",
                 };
-                let text = format!("`{key}` of {} must be {}", object.title(), expected.description());
-                messages.push(Message::error(code::DAMAGED, place, text).help(help));
+                let text = format!("`{key}` of {} must be {}", object.display_name(), expected.description());
+                messages.push(Message::error(code::DAMAGED, place, text).with_help(help));
                 continue;
             };
             if unrendered_files.insert(at.file) {
@@ -175,9 +175,9 @@ pub(super) fn check(objects: &mut Vec<Object<'_>>, files: &Files) -> Vec<Message
     messages
 }
 
-fn unreadable_values<'a>(object: &Object<'a>) -> Vec<Unreadable<'a>> {
+fn invalid_values<'a>(object: &Object<'a>) -> Vec<InvalidValue<'a>> {
     let mut found = Vec::new();
-    let is_built_in = makes_pods(object.kind)
+    let is_built_in = is_workload_kind(object.kind)
         || matches!(
             object.kind,
             Kind::Budget | Kind::Service | Kind::Autoscaler | Kind::LimitRange | Kind::Quota | Kind::Node
@@ -185,43 +185,48 @@ fn unreadable_values<'a>(object: &Object<'a>) -> Vec<Unreadable<'a>> {
     let is_node_group =
         matches!(object.kind, Kind::Machines | Kind::ControlPlane | Kind::KopsCluster | Kind::KopsGroup);
     let is_keda = object.kind == Kind::ScaledObject;
-    let field_type: fn(&str) -> Option<Expected> = if is_built_in {
-        Expected::of_field
+    let field_type: fn(&str) -> Option<FieldType> = if is_built_in {
+        FieldType::of_field
     } else if is_node_group {
-        |key| matches!(key, "nodeDrainTimeout" | "drainTimeout").then_some(Expected::Duration)
+        |key| matches!(key, "nodeDrainTimeout" | "drainTimeout").then_some(FieldType::Duration)
     } else if is_keda {
-        |key| matches!(key, "minReplicaCount" | "maxReplicaCount").then_some(Expected::Count)
-    } else if is_pods(object) {
+        |key| matches!(key, "minReplicaCount" | "maxReplicaCount").then_some(FieldType::Count)
+    } else if is_operator_workload(object) {
         // The schema of a custom resource is unknown, but operators reuse the `resources` field of a container.
-        |key| matches!(key, "cpu" | "memory").then(|| Expected::of_resource(key))
+        |key| matches!(key, "cpu" | "memory").then(|| FieldType::of_resource(key))
     } else {
         return found;
     };
     let root = if is_built_in || is_node_group || is_keda { Some(object.at) } else { object.at.get("spec.resources") };
-    for (key, at) in root.into_iter().flat_map(At::entries) {
+    for (key, at) in root.into_iter().flat_map(YamlRef::entries) {
         // Only Nodes have quantities in `status` that the import reads.
         if key != "metadata" && (key != "status" || object.kind == Kind::Node) {
-            visit(key, at, field_type, &mut found);
+            collect_invalid_values(key, at, field_type, &mut found);
         }
     }
     found
 }
 
-fn visit<'a>(key: &'a str, at: At<'a>, field_type: fn(&str) -> Option<Expected>, found: &mut Vec<Unreadable<'a>>) {
-    let is_map = matches!(at.node.value, Value::Map(_));
+fn collect_invalid_values<'a>(
+    key: &'a str,
+    at: YamlRef<'a>,
+    field_type: fn(&str) -> Option<FieldType>,
+    found: &mut Vec<InvalidValue<'a>>,
+) {
+    let is_map = matches!(at.node.value, YamlValue::Map(_));
     // The selector of a Service or ReplicationController is a plain mapping of labels.
-    let is_plain_selector = key == "selector" && at.key("matchLabels").or(at.key("matchExpressions")).is_none();
+    let is_plain_selector = key == "selector" && at.field("matchLabels").or(at.field("matchExpressions")).is_none();
     match field_type(key) {
-        Some(expected) if !expected.accepts(at) => found.push(Unreadable { key, at, expected }),
-        Some(Expected::Quantities) if is_map => {
-            let all = at.entries().map(|(key, at)| Unreadable { key, at, expected: Expected::of_resource(key) });
+        Some(expected) if !expected.accepts(at) => found.push(InvalidValue { key, at, expected }),
+        Some(FieldType::Quantities) if is_map => {
+            let all = at.entries().map(|(key, at)| InvalidValue { key, at, expected: FieldType::of_resource(key) });
             found.extend(all.filter(|value| !value.expected.accepts(value.at)));
         }
-        Some(Expected::Labels) => {}
+        Some(FieldType::Labels) => {}
         Some(_) if is_plain_selector => {}
         Some(_) | None => {
-            let children = at.entries().chain(at.items().flat_map(At::entries));
-            children.for_each(|(key, at)| visit(key, at, field_type, found));
+            let children = at.entries().chain(at.items().flat_map(YamlRef::entries));
+            children.for_each(|(key, at)| collect_invalid_values(key, at, field_type, found));
         }
     }
 }

@@ -3,10 +3,10 @@
 use crate::base::Version;
 
 /// The newest known Kubernetes minor version, used when the input has no version. Source: kubernetes releases, 2026.
-pub(super) const NEWEST: Version = Version::new(1, 36, 0);
+pub(super) const NEWEST_KNOWN_VERSION: Version = Version::new(1, 36, 0);
 
 /// Parses a version, ignoring any suffix. Also returns whether the text has a patch number.
-pub(super) fn version(text: &str) -> Option<(Version, bool)> {
+pub(super) fn parse_version(text: &str) -> Option<(Version, bool)> {
     let plain = text.trim().trim_start_matches('v');
     let end = plain.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(plain.len());
     let numbers: Vec<u16> =
@@ -19,10 +19,10 @@ pub(super) fn version(text: &str) -> Option<(Version, bool)> {
 }
 
 /// Parses the version in the tag of an image such as `registry.k8s.io/kube-apiserver:v1.31.2@sha256:...`.
-pub(super) fn of_image(image: &str) -> Option<Version> {
+pub(super) fn image_version(image: &str) -> Option<Version> {
     let name = image.split('@').next().unwrap_or_default();
     let tag = name.rsplit_once(':').map(|(_, tag)| tag).filter(|tag| !tag.contains('/'))?;
-    version(tag).filter(|(_, whole)| *whole).map(|(version, _)| version)
+    parse_version(tag).filter(|(_, whole)| *whole).map(|(version, _)| version)
 }
 
 /// Returns the `.0` release of the next minor version.
@@ -35,7 +35,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn versions_are_read_without_what_providers_add() {
+    fn versions_are_parsed_without_provider_suffixes() {
         let v = Version::new;
         for (text, found) in [
             ("v1.30.5-gke.1443001", Some((v(1, 30, 5), true))),
@@ -45,10 +45,10 @@ mod tests {
             ("${KUBERNETES_VERSION}", None),
             ("", None),
         ] {
-            assert_eq!(version(text), found, "{text}");
+            assert_eq!(parse_version(text), found, "{text}");
         }
-        assert_eq!(of_image("registry.k8s.io/kube-apiserver:v1.31.2@sha256:ab"), Some(v(1, 31, 2)));
-        assert_eq!(of_image("localhost:5000/etcd"), None);
-        assert_eq!(of_image("registry.k8s.io/etcd:3.5.16-0"), Some(v(3, 5, 16)));
+        assert_eq!(image_version("registry.k8s.io/kube-apiserver:v1.31.2@sha256:ab"), Some(v(1, 31, 2)));
+        assert_eq!(image_version("localhost:5000/etcd"), None);
+        assert_eq!(image_version("registry.k8s.io/etcd:3.5.16-0"), Some(v(3, 5, 16)));
     }
 }

@@ -17,7 +17,7 @@ pub const MAX_LEVELS: usize = 32;
 
 /// A file to read or a problem to report, found while listing a directory.
 #[derive(Debug)]
-pub(super) enum Entry {
+pub(super) enum WalkEntry {
     /// A regular file whose name says YAML, JSON, a YAML or JSON template, or Terraform, with its size.
     File(PathBuf, u64),
     /// The directory of a Helm chart, whose files are templates.
@@ -37,7 +37,7 @@ pub(super) enum Entry {
 
 /// The limit that a directory tree exceeds.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum TooFar {
+pub(super) enum WalkLimitError {
     /// The tree has more than [`MAX_ENTRIES`] entries.
     Wide,
     /// This directory is nested more than [`MAX_LEVELS`] deep.
@@ -45,20 +45,20 @@ pub(super) enum TooFar {
 }
 
 /// Lists a directory recursively. Skips hidden and excluded paths, and does not follow links to directories.
-pub(super) fn walk(folder: &Path, exclude: &[Pattern]) -> Result<Vec<Entry>, TooFar> {
-    let mut walk = Walk { found: Vec::new(), left: MAX_ENTRIES, exclude };
-    walk.folder(folder, MAX_LEVELS)?;
+pub(super) fn walk_directory(folder: &Path, exclude: &[Pattern]) -> Result<Vec<WalkEntry>, WalkLimitError> {
+    let mut walk = DirectoryWalker { found: Vec::new(), left: MAX_ENTRIES, exclude };
+    walk.visit_directory(folder, MAX_LEVELS)?;
     Ok(walk.found)
 }
 
-struct Walk<'p> {
+struct DirectoryWalker<'p> {
     exclude: &'p [Pattern],
-    found: Vec<Entry>,
+    found: Vec<WalkEntry>,
     /// How many more directory entries may be listed.
     left: usize,
 }
 
-impl Walk<'_> {
+impl DirectoryWalker<'_> {
     /// Whether the path matches an exclude pattern. A directory gets a trailing slash, so `*/docs/*` excludes it
     /// without listing its contents.
     fn is_excluded(&self, path: &Path) -> bool {
@@ -66,12 +66,12 @@ impl Walk<'_> {
         self.exclude.iter().any(|pattern| pattern.fits(&name()))
     }
 
-    fn folder(&mut self, folder: &Path, levels: usize) -> Result<(), TooFar> {
-        let levels = levels.checked_sub(1).ok_or_else(|| TooFar::Deep(folder.to_owned()))?;
+    fn visit_directory(&mut self, folder: &Path, levels: usize) -> Result<(), WalkLimitError> {
+        let levels = levels.checked_sub(1).ok_or_else(|| WalkLimitError::Deep(folder.to_owned()))?;
         let entries = match fs::read_dir(folder) {
             Ok(entries) => entries,
             Err(error) => {
-                self.found.push(Entry::Closed(folder.to_owned(), error));
+                self.found.push(WalkEntry::Closed(folder.to_owned(), error));
                 return Ok(());
             }
         };
@@ -80,18 +80,18 @@ impl Walk<'_> {
             match entry.map(|entry| entry.path()) {
                 Ok(path) if self.is_excluded(&path) => {}
                 Ok(path) => {
-                    self.left = self.left.checked_sub(1).ok_or(TooFar::Wide)?;
+                    self.left = self.left.checked_sub(1).ok_or(WalkLimitError::Wide)?;
                     inside.push(path);
                 }
                 Err(error) => {
-                    self.found.push(Entry::Closed(folder.to_owned(), error));
+                    self.found.push(WalkEntry::Closed(folder.to_owned(), error));
                     return Ok(());
                 }
             }
         }
         inside.sort();
         if inside.iter().any(|path| path.ends_with("Chart.yaml")) {
-            self.found.push(Entry::Chart(folder.to_owned()));
+            self.found.push(WalkEntry::Chart(folder.to_owned()));
             return Ok(());
         }
         for path in inside.into_iter().filter(|path| !is_hidden(path)) {
@@ -99,16 +99,16 @@ impl Walk<'_> {
             let metadata = match fs::metadata(&path) {
                 Ok(metadata) => metadata,
                 Err(error) => {
-                    self.found.push(Entry::Unreachable { is_manifest: has_manifest_name(&path), path, error });
+                    self.found.push(WalkEntry::Unreachable { is_manifest: has_manifest_name(&path), path, error });
                     continue;
                 }
             };
             if metadata.is_dir() && path.is_symlink() {
-                self.found.push(Entry::Link(path));
+                self.found.push(WalkEntry::Link(path));
             } else if metadata.is_dir() {
-                self.folder(&path, levels)?;
-            } else if metadata.is_file() && is_read(&path) {
-                self.found.push(Entry::File(path, metadata.len()));
+                self.visit_directory(&path, levels)?;
+            } else if metadata.is_file() && has_importable_name(&path) {
+                self.found.push(WalkEntry::File(path, metadata.len()));
             }
         }
         Ok(())
@@ -119,14 +119,14 @@ fn is_hidden(path: &Path) -> bool {
     path.file_name().is_some_and(|name| name.to_string_lossy().starts_with('.'))
 }
 
-fn is_read(path: &Path) -> bool {
+fn has_importable_name(path: &Path) -> bool {
     has_manifest_name(path) || has_terraform_name(path) || has_template_name(&path.to_string_lossy())
 }
 
 fn has_manifest_name(path: &Path) -> bool {
     let ending = path.extension().map(|ending| ending.to_string_lossy().to_lowercase());
     ending.is_some_and(|ending| matches!(ending.as_str(), "yaml" | "yml" | "json"))
-        || kustomize::FILE_NAMES.iter().any(|name| path.ends_with(name))
+        || kustomize::KUSTOMIZATION_FILE_NAMES.iter().any(|name| path.ends_with(name))
 }
 
 #[cfg(test)]
@@ -134,34 +134,42 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_folder_that_leads_too_deep_is_refused_and_one_that_does_not_is_read_whole() {
+    fn directories_are_read_up_to_the_depth_limit_and_rejected_beyond_it() {
         let home = tempfile::tempdir().expect("there is room");
         let nested = |levels: usize| (1..levels).fold(home.path().to_owned(), |path, _| path.join("in"));
         fs::create_dir_all(nested(MAX_LEVELS)).expect("there is room");
         fs::write(nested(MAX_LEVELS).join("a.yaml"), "").expect("there is room");
-        assert!(
-            matches!(&walk(home.path(), &[]).expect("it is near")[..], [Entry::File(path, 0)] if path.ends_with("a.yaml"))
-        );
+        assert!(matches!(
+            &walk_directory(home.path(), &[]).expect("it is near")[..],
+            [WalkEntry::File(path, 0)] if path.ends_with("a.yaml")
+        ));
         fs::create_dir_all(nested(MAX_LEVELS + 1)).expect("there is room");
-        assert_eq!(walk(home.path(), &[]).expect_err("it is far"), TooFar::Deep(nested(MAX_LEVELS + 1)));
+        assert_eq!(
+            walk_directory(home.path(), &[]).expect_err("it is far"),
+            WalkLimitError::Deep(nested(MAX_LEVELS + 1))
+        );
     }
 
     #[test]
-    fn more_files_than_are_looked_at_end_the_walk() {
+    fn directory_with_too_many_entries_is_rejected() {
         let home = tempfile::tempdir().expect("there is room");
         for name in ["a", "b", "c"] {
             fs::write(home.path().join(name), "").expect("there is room");
         }
-        let with = |left| Walk { found: Vec::new(), left, exclude: &[] }.folder(home.path(), MAX_LEVELS);
-        assert_eq!((with(3), with(2)), (Ok(()), Err(TooFar::Wide)));
+        let with =
+            |left| DirectoryWalker { found: Vec::new(), left, exclude: &[] }.visit_directory(home.path(), MAX_LEVELS);
+        assert_eq!((with(3), with(2)), (Ok(()), Err(WalkLimitError::Wide)));
     }
 
     #[test]
     #[cfg(unix)]
-    fn links_to_folders_are_told_and_not_followed_and_pipes_are_passed_over() {
+    fn directory_links_are_reported_but_not_followed_and_devices_are_skipped() {
         let home = tempfile::tempdir().expect("there is room");
         std::os::unix::fs::symlink(home.path(), home.path().join("back")).expect("links work");
         std::os::unix::fs::symlink("/dev/zero", home.path().join("endless.yaml")).expect("links work");
-        assert!(matches!(&walk(home.path(), &[]).expect("it ends")[..], [Entry::Link(path)] if path.ends_with("back")));
+        assert!(matches!(
+            &walk_directory(home.path(), &[]).expect("it ends")[..],
+            [WalkEntry::Link(path)] if path.ends_with("back")
+        ));
     }
 }

@@ -1,8 +1,8 @@
 //! Describes the Kubernetes object that each workload of a scenario was imported from.
 
 use super::apps::services::Service;
-use super::apps::termination::servers;
-use super::apps::{App, Shape, hooks};
+use super::apps::termination::serving_containers;
+use super::apps::{App, WorkloadKind, hooks};
 
 /// The Kubernetes object that a workload was imported from.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,17 +30,18 @@ pub struct Workload {
 }
 
 /// Describes each Deployment, StatefulSet and DaemonSet whose pod template is in the input.
-pub(super) fn records(apps: &[App<'_>], services: &[Service<'_>]) -> Vec<Workload> {
+pub(super) fn describe_workloads(apps: &[App<'_>], services: &[Service<'_>]) -> Vec<Workload> {
     let mut ports: Vec<Vec<&str>> = vec![Vec::new(); apps.len()];
     for service in services {
         service.apps.iter().for_each(|index| ports[*index].extend(&service.client_ports));
     }
-    apps.iter().zip(&ports).filter_map(|(app, ports)| record(app, ports)).collect()
+    apps.iter().zip(&ports).filter_map(|(app, ports)| describe_workload(app, ports)).collect()
 }
 
-fn record(app: &App<'_>, ports: &[&str]) -> Option<Workload> {
-    let container = *servers(app, ports).first()?;
-    let is_mutable = matches!(app.shape, Shape::Deployment | Shape::StatefulSet | Shape::DaemonSet);
+fn describe_workload(app: &App<'_>, ports: &[&str]) -> Option<Workload> {
+    let container = *serving_containers(app, ports).first()?;
+    let is_mutable =
+        matches!(app.shape, WorkloadKind::Deployment | WorkloadKind::StatefulSet | WorkloadKind::DaemonSet);
     let has_template = app.object.at.get("spec.template.spec").is_some();
     (is_mutable && has_template).then(|| Workload {
         app: app.name.clone(),
@@ -49,8 +50,8 @@ fn record(app: &App<'_>, ports: &[&str]) -> Option<Workload> {
         namespace: app.object.namespace.to_owned(),
         name: app.object.name.to_owned(),
         container: container.text_at("name").unwrap_or_default().to_owned(),
-        hook: container.get("lifecycle.preStop").is_some_and(|hook| !hooks::only_waits(hook)),
-        port: container.list("ports").find_map(|port| port.text_at("containerPort")).map(str::to_owned),
+        hook: container.get("lifecycle.preStop").is_some_and(|hook| !hooks::only_sleeps(hook)),
+        port: container.items_at("ports").find_map(|port| port.text_at("containerPort")).map(str::to_owned),
         labels: app.labels.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect(),
         budget: app.budget.map(|budget| (budget.api.to_owned(), budget.name.to_owned())),
     })

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use granit_parser::{ErrorKind, Event, Options, Parser, ScalarStyle, ScanError, StructureStyle, options};
 
-use super::node::{Node, Value};
+use super::tree::{YamlNode, YamlValue};
 
 /// The maximum nesting depth of a document: three times that of the deepest real file.
 pub const MAX_DEPTH: usize = 100;
@@ -31,20 +31,20 @@ pub const MAX_DOCUMENTS: usize = 500_000;
 
 /// Keys whose large values do not affect an upgrade and are dropped: field ownership, binary and secret data, CRD
 /// schemas, and a Node's images and attached volumes.
-const SKIPPED: [&str; 6] =
+const SKIPPED_KEYS: [&str; 6] =
     ["managedFields", "binaryData", "stringData", "openAPIV3Schema", "images", "volumesAttached"];
 
 /// The longest scalar that is kept, in bytes. It fits a preStop script, but not an embedded dashboard.
-const KEPT_TEXT: usize = 4096;
+const MAX_SCALAR_BYTES: usize = 4096;
 
 /// Why a YAML or JSON document could not be parsed. `at` is a byte offset.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Fault {
+pub(super) enum ParseError {
     /// The text is not valid YAML.
     Syntax { message: String, at: usize },
     /// A mapping or list is used as a key, which is how the parser sees an unrendered `{{ }}` template action.
     Template { at: usize },
-    /// YAML aliases exceed the [`CopyBudget`].
+    /// YAML aliases exceed the [`AliasCopyBudget`].
     Copies { at: usize },
     /// A list or mapping has more than [`MAX_WIDTH`] entries.
     Width { at: usize },
@@ -52,14 +52,14 @@ pub(super) enum Fault {
     Documents { at: usize },
 }
 
-impl Fault {
+impl ParseError {
     /// The byte offset of the error in the parsed text.
     pub(super) const fn offset(&self) -> usize {
-        let (Fault::Syntax { at, .. }
-        | Fault::Template { at }
-        | Fault::Copies { at }
-        | Fault::Width { at }
-        | Fault::Documents { at }) = self;
+        let (ParseError::Syntax { at, .. }
+        | ParseError::Template { at }
+        | ParseError::Copies { at }
+        | ParseError::Width { at }
+        | ParseError::Documents { at }) = self;
         *at
     }
 }
@@ -74,20 +74,24 @@ pub(super) struct DuplicateKey {
 }
 
 /// Parses the documents of a text whose first line has the number `first_line`.
-pub(super) fn documents(text: &str, first_line: u32, twice: &mut Vec<DuplicateKey>) -> Result<Vec<Node>, Fault> {
+pub(super) fn parse_documents(
+    text: &str,
+    first_line: u32,
+    twice: &mut Vec<DuplicateKey>,
+) -> Result<Vec<YamlNode>, ParseError> {
     let (mut text, known) = (Cow::Borrowed(text), twice.len());
     let mut retries = MAX_REPARSED_BYTES / text.len().max(1);
     // Kubernetes accepts a comment directly after a quote or bracket, which YAML 1.2 forbids. Only the parser can tell
     // such a comment from a `#` inside a string, so each one costs a retry.
     loop {
-        let error = match build(&text, first_line, twice)? {
+        let error = match parse_once(&text, first_line, twice)? {
             Ok(documents) => return Ok(documents),
             Err(error) => error,
         };
         let at = error.marker().byte_offset().unwrap_or_default();
         let is_comment = text.get(at..).is_some_and(|rest| rest.starts_with('#'));
         if !(matches!(error.kind(), ErrorKind::CommentNotSeparated) && is_comment && retries > 0) {
-            return Err(Fault::Syntax { message: error.info(), at });
+            return Err(ParseError::Syntax { message: error.info(), at });
         }
         // Overwriting the comment keeps all offsets valid.
         let length = text[at..].find(['\n', '\r']).unwrap_or(text.len() - at);
@@ -98,10 +102,14 @@ pub(super) fn documents(text: &str, first_line: u32, twice: &mut Vec<DuplicateKe
 }
 
 /// Runs the parser once. The outer error is from the builder, and the inner error from the parser.
-fn build(text: &str, first_line: u32, twice: &mut Vec<DuplicateKey>) -> Result<Result<Vec<Node>, ScanError>, Fault> {
-    let mut builder = Builder::new(first_line, twice);
+fn parse_once(
+    text: &str,
+    first_line: u32,
+    twice: &mut Vec<DuplicateKey>,
+) -> Result<Result<Vec<YamlNode>, ScanError>, ParseError> {
+    let mut builder = TreeBuilder::new(first_line, twice);
     builder.budget.bytes = text.len().saturating_mul(COPIED_BYTES_PER_BYTE).clamp(MIN_COPIED_BYTES, MAX_COPIED_BYTES);
-    for event in Parser::new_from_str_with_options(text, limits()) {
+    for event in Parser::new_from_str_with_options(text, parser_options()) {
         let (event, span) = match event {
             Ok(event) => event,
             Err(error) => return Ok(Err(error)),
@@ -110,11 +118,11 @@ fn build(text: &str, first_line: u32, twice: &mut Vec<DuplicateKey>) -> Result<R
         // The parser tolerates a tab before the first key of a block mapping and counts only the spaces before the tab,
         // which can move the key to another level. Kubernetes rejects it.
         if matches!(event, Event::MappingStart { style: StructureStyle::Block, .. }) && follows_tab_indent(text, at) {
-            return Err(Fault::Syntax { message: "a tab is used for indentation".to_owned(), at });
+            return Err(ParseError::Syntax { message: "a tab is used for indentation".to_owned(), at });
         }
-        builder.take(&event, u32::try_from(span.start.line()).unwrap_or(u32::MAX), at)?;
+        builder.handle_event(&event, u32::try_from(span.start.line()).unwrap_or(u32::MAX), at)?;
         if builder.done.len() > MAX_DOCUMENTS {
-            return Err(Fault::Documents { at });
+            return Err(ParseError::Documents { at });
         }
     }
     Ok(Ok(builder.done))
@@ -126,73 +134,73 @@ fn follows_tab_indent(text: &str, at: usize) -> bool {
     (rest.is_empty() || rest.ends_with('\n')) && before[rest.len()..].contains('\t')
 }
 
-fn limits() -> Options {
+fn parser_options() -> Options {
     options! { emit_comments: false, flow_nesting_limit: MAX_DEPTH, block_nesting_limit: MAX_DEPTH }
 }
 
 /// Builds document trees from a stream of parser events.
-pub(super) struct Builder<'t> {
+pub(super) struct TreeBuilder<'t> {
     first_line: u32,
     twice: &'t mut Vec<DuplicateKey>,
-    open: Vec<Open>,
-    done: Vec<Node>,
-    anchors: BTreeMap<usize, Node>,
-    budget: CopyBudget,
+    open: Vec<OpenCollection>,
+    done: Vec<YamlNode>,
+    anchors: BTreeMap<usize, YamlNode>,
+    budget: AliasCopyBudget,
     /// The nesting depth inside a collection that is being skipped, or 0 outside one.
     skipping: usize,
 }
 
 /// A list or mapping whose end has not been parsed yet.
-struct Open {
+struct OpenCollection {
     line: u32,
     anchor: usize,
     /// The key state of a mapping. `None` for a list.
-    key: Option<Key>,
-    items: Vec<Node>,
-    entries: Vec<(Box<str>, Node)>,
+    key: Option<KeyState>,
+    items: Vec<YamlNode>,
+    entries: Vec<(Box<str>, YamlNode)>,
 }
 
 /// Whether an open mapping expects a key next, or the value for a given key.
-enum Key {
+enum KeyState {
     Next,
     Given(Box<str>),
 }
 
-impl<'t> Builder<'t> {
-    pub(super) fn new(first_line: u32, twice: &'t mut Vec<DuplicateKey>) -> Builder<'t> {
+impl<'t> TreeBuilder<'t> {
+    pub(super) fn new(first_line: u32, twice: &'t mut Vec<DuplicateKey>) -> TreeBuilder<'t> {
         let (open, done, anchors) = (Vec::new(), Vec::new(), BTreeMap::new());
-        Builder {
+        TreeBuilder {
             first_line,
             twice,
             open,
             done,
             anchors,
-            budget: CopyBudget { values: MAX_COPIED, bytes: 0 },
+            budget: AliasCopyBudget { values: MAX_COPIED, bytes: 0 },
             skipping: 0,
         }
     }
 
-    fn take(&mut self, event: &Event<'_>, line: u32, at: usize) -> Result<(), Fault> {
+    fn handle_event(&mut self, event: &Event<'_>, line: u32, at: usize) -> Result<(), ParseError> {
         let line = line.saturating_add(self.first_line - 1);
         match event {
             Event::Scalar { value, style, anchor_id, .. } => {
                 let quoted = !matches!(style, ScalarStyle::Plain { .. });
                 let text = if is_implicit(*style) { "" } else { value };
-                self.scalar(text, quoted, (line, *anchor_id), at)
+                self.add_scalar(text, quoted, (line, *anchor_id), at)
             }
-            Event::SequenceStart { anchor_id, .. } => self.begin(false, (line, *anchor_id), at),
-            Event::MappingStart { anchor_id, .. } => self.begin(true, (line, *anchor_id), at),
-            Event::SequenceEnd { .. } | Event::MappingEnd { .. } => self.end(at),
+            Event::SequenceStart { anchor_id, .. } => self.begin_collection(false, (line, *anchor_id), at),
+            Event::MappingStart { anchor_id, .. } => self.begin_collection(true, (line, *anchor_id), at),
+            Event::SequenceEnd { .. } | Event::MappingEnd { .. } => self.end_collection(at),
             Event::Alias { anchor_id, .. } if self.skipping == 0 => {
                 // An anchor inside a skipped collection was not recorded, so its alias becomes an empty mapping.
                 let value = match self.anchors.get(anchor_id) {
-                    Some(node) => self.budget.copy(node).ok_or(Fault::Copies { at })?.value,
-                    None => Value::Map(Vec::new()),
+                    Some(node) => self.budget.copy(node).ok_or(ParseError::Copies { at })?.value,
+                    None => YamlValue::Map(Vec::new()),
                 };
                 match value {
-                    // Call `scalar`, because an alias can also be a mapping key.
-                    Value::Scalar { text, quoted } => return self.scalar(&text, quoted, (line, 0), at),
-                    Value::List(_) | Value::Map(_) => self.place(Node { line, value }),
+                    // Call `add_scalar`, because an alias can also be a mapping key.
+                    YamlValue::Scalar { text, quoted } => return self.add_scalar(&text, quoted, (line, 0), at),
+                    YamlValue::List(_) | YamlValue::Map(_) => self.append_value(YamlNode { line, value }),
                 }
                 Ok(())
             }
@@ -201,7 +209,7 @@ impl<'t> Builder<'t> {
     }
 
     /// Returns the completed documents.
-    pub(super) fn done(self) -> Vec<Node> {
+    pub(super) fn into_documents(self) -> Vec<YamlNode> {
         self.done
     }
 
@@ -216,81 +224,93 @@ impl<'t> Builder<'t> {
     }
 
     /// Adds a scalar, as a mapping key or as a value.
-    pub(super) fn scalar(
+    pub(super) fn add_scalar(
         &mut self,
         text: &str,
         quoted: bool,
         (line, anchor): (u32, usize),
         at: usize,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), ParseError> {
         if self.skipping > 0 {
             return Ok(());
         }
         if self.open.last().is_some_and(|open| open.items.len().max(open.entries.len()) >= MAX_WIDTH) {
-            return Err(Fault::Width { at });
+            return Err(ParseError::Width { at });
         }
-        if let Some(Open { key: Some(key @ Key::Next), .. }) = self.open.last_mut() {
-            *key = Key::Given(text.into());
+        if let Some(OpenCollection { key: Some(key @ KeyState::Next), .. }) = self.open.last_mut() {
+            *key = KeyState::Given(text.into());
             if anchor > 0 {
-                self.keep(anchor, &Node { line, value: Value::Scalar { text: text.into(), quoted } }, at)?;
+                self.store_anchor(
+                    anchor,
+                    &YamlNode { line, value: YamlValue::Scalar { text: text.into(), quoted } },
+                    at,
+                )?;
             }
             return Ok(());
         }
-        let kept = if text.len() > KEPT_TEXT { "" } else { text };
-        let node = Node { line, value: Value::Scalar { text: kept.into(), quoted: quoted || kept.len() < text.len() } };
-        self.keep(anchor, &node, at)?;
-        self.place(node);
+        let kept = if text.len() > MAX_SCALAR_BYTES { "" } else { text };
+        let node = YamlNode {
+            line,
+            value: YamlValue::Scalar { text: kept.into(), quoted: quoted || kept.len() < text.len() },
+        };
+        self.store_anchor(anchor, &node, at)?;
+        self.append_value(node);
         Ok(())
     }
 
     /// Opens a list or a mapping.
-    pub(super) fn begin(&mut self, is_map: bool, (line, anchor): (u32, usize), at: usize) -> Result<(), Fault> {
+    pub(super) fn begin_collection(
+        &mut self,
+        is_map: bool,
+        (line, anchor): (u32, usize),
+        at: usize,
+    ) -> Result<(), ParseError> {
         if self.skipping > 0 {
             self.skipping += 1;
             return Ok(());
         }
         match self.open.last().and_then(|open| open.key.as_ref()) {
             // Manifests never use a collection as a key, but `{{ .Values.x }}` parses as one.
-            Some(Key::Next) => return Err(Fault::Template { at }),
-            Some(Key::Given(name)) if SKIPPED.contains(&&**name) => {
+            Some(KeyState::Next) => return Err(ParseError::Template { at }),
+            Some(KeyState::Given(name)) if SKIPPED_KEYS.contains(&&**name) => {
                 self.skipping = 1;
                 return Ok(());
             }
-            Some(Key::Given(_)) | None => {}
+            Some(KeyState::Given(_)) | None => {}
         }
-        let key = is_map.then_some(Key::Next);
-        self.open.push(Open { line, anchor, key, items: Vec::new(), entries: Vec::new() });
+        let key = is_map.then_some(KeyState::Next);
+        self.open.push(OpenCollection { line, anchor, key, items: Vec::new(), entries: Vec::new() });
         Ok(())
     }
 
     /// Closes the innermost open list or mapping.
-    pub(super) fn end(&mut self, at: usize) -> Result<(), Fault> {
+    pub(super) fn end_collection(&mut self, at: usize) -> Result<(), ParseError> {
         if self.skipping > 0 {
             self.skipping -= 1;
             if self.skipping == 0 {
                 let line = self.open.last().map_or(0, |open| open.line);
-                self.place(Node { line, value: Value::Map(Vec::new()) });
+                self.append_value(YamlNode { line, value: YamlValue::Map(Vec::new()) });
             }
             return Ok(());
         }
         let Some(open) = self.open.pop() else { return Ok(()) };
         let value = match open.key {
-            None => Value::List(open.items),
-            Some(_) => Value::Map(self.map(open.entries)),
+            None => YamlValue::List(open.items),
+            Some(_) => YamlValue::Map(self.merge_and_dedup_keys(open.entries)),
         };
-        let node = Node { line: open.line, value };
-        self.keep(open.anchor, &node, at)?;
-        self.place(node);
+        let node = YamlNode { line: open.line, value };
+        self.store_anchor(open.anchor, &node, at)?;
+        self.append_value(node);
         Ok(())
     }
 
     /// Appends a value to the innermost open collection, or to the completed documents if none is open.
-    fn place(&mut self, node: Node) {
+    fn append_value(&mut self, node: YamlNode) {
         match self.open.last_mut() {
             None => self.done.push(node),
-            Some(Open { key: None, items, .. }) => items.push(node),
-            Some(Open { key: Some(key), entries, .. }) => {
-                if let Key::Given(name) = std::mem::replace(key, Key::Next) {
+            Some(OpenCollection { key: None, items, .. }) => items.push(node),
+            Some(OpenCollection { key: Some(key), entries, .. }) => {
+                if let KeyState::Given(name) = std::mem::replace(key, KeyState::Next) {
                     entries.push((name, node));
                 }
             }
@@ -298,30 +318,30 @@ impl<'t> Builder<'t> {
     }
 
     /// Stores a copy of the value for later aliases, if it has an anchor.
-    fn keep(&mut self, anchor: usize, node: &Node, at: usize) -> Result<(), Fault> {
+    fn store_anchor(&mut self, anchor: usize, node: &YamlNode, at: usize) -> Result<(), ParseError> {
         if anchor > 0 {
-            let copied = self.budget.copy(node).ok_or(Fault::Copies { at })?;
+            let copied = self.budget.copy(node).ok_or(ParseError::Copies { at })?;
             self.anchors.insert(anchor, copied);
         }
         Ok(())
     }
 
     /// Expands merge keys (`<<`) and removes duplicate keys. The last value of a duplicate key is used.
-    fn map(&mut self, entries: Vec<(Box<str>, Node)>) -> Vec<(Box<str>, Node)> {
-        let mut kept: Vec<(Box<str>, Node)> = Vec::with_capacity(entries.len());
+    fn merge_and_dedup_keys(&mut self, entries: Vec<(Box<str>, YamlNode)>) -> Vec<(Box<str>, YamlNode)> {
+        let mut kept: Vec<(Box<str>, YamlNode)> = Vec::with_capacity(entries.len());
         let mut places: BTreeMap<Box<str>, usize> = BTreeMap::new();
-        let mut merged: Vec<(Box<str>, Node)> = Vec::new();
+        let mut merged: Vec<(Box<str>, YamlNode)> = Vec::new();
         // Search a small mapping linearly, and index a large one.
         let indexed = entries.len() > 16;
         for (key, node) in entries {
             if &*key == "<<" {
                 match node.value {
-                    Value::Map(more) => merged.extend(more),
-                    Value::List(all) => merged.extend(all.into_iter().flat_map(|one| match one.value {
-                        Value::Map(more) => more,
-                        Value::List(_) | Value::Scalar { .. } => Vec::new(),
+                    YamlValue::Map(more) => merged.extend(more),
+                    YamlValue::List(all) => merged.extend(all.into_iter().flat_map(|one| match one.value {
+                        YamlValue::Map(more) => more,
+                        YamlValue::List(_) | YamlValue::Scalar { .. } => Vec::new(),
                     })),
-                    Value::Scalar { .. } => {}
+                    YamlValue::Scalar { .. } => {}
                 }
                 continue;
             }
@@ -356,25 +376,25 @@ fn is_implicit(style: ScalarStyle) -> bool {
 }
 
 /// How many values and bytes YAML anchors and aliases may still copy.
-struct CopyBudget {
+struct AliasCopyBudget {
     values: usize,
     bytes: usize,
 }
 
-impl CopyBudget {
+impl AliasCopyBudget {
     /// Copies a tree, or returns `None` if it exceeds the remaining budget.
-    fn copy(&mut self, node: &Node) -> Option<Node> {
+    fn copy(&mut self, node: &YamlNode) -> Option<YamlNode> {
         self.values = self.values.checked_sub(1)?;
-        self.bytes = self.bytes.checked_sub(size_of::<Node>())?;
+        self.bytes = self.bytes.checked_sub(size_of::<YamlNode>())?;
         let value = match &node.value {
-            Value::Scalar { text, quoted } => Value::Scalar { text: self.copy_text(text)?, quoted: *quoted },
-            Value::List(items) => Value::List(items.iter().map(|item| self.copy(item)).collect::<Option<_>>()?),
-            Value::Map(entries) => {
-                let entry = |(key, node): &(Box<str>, Node)| Some((self.copy_text(key)?, self.copy(node)?));
-                Value::Map(entries.iter().map(entry).collect::<Option<_>>()?)
+            YamlValue::Scalar { text, quoted } => YamlValue::Scalar { text: self.copy_text(text)?, quoted: *quoted },
+            YamlValue::List(items) => YamlValue::List(items.iter().map(|item| self.copy(item)).collect::<Option<_>>()?),
+            YamlValue::Map(entries) => {
+                let entry = |(key, node): &(Box<str>, YamlNode)| Some((self.copy_text(key)?, self.copy(node)?));
+                YamlValue::Map(entries.iter().map(entry).collect::<Option<_>>()?)
             }
         };
-        Some(Node { line: node.line, value })
+        Some(YamlNode { line: node.line, value })
     }
 
     fn copy_text(&mut self, text: &str) -> Option<Box<str>> {
@@ -387,62 +407,62 @@ impl CopyBudget {
 mod tests {
     use super::*;
 
-    fn read(text: &str) -> Result<Vec<Node>, Fault> {
-        documents(text, 1, &mut Vec::new())
+    fn parse_text(text: &str) -> Result<Vec<YamlNode>, ParseError> {
+        parse_documents(text, 1, &mut Vec::new())
     }
 
-    fn text<'a>(node: &'a Node, path: &str) -> Option<&'a str> {
-        path.split('.').try_fold(node, Node::child)?.text()
+    fn text_at_path<'a>(node: &'a YamlNode, path: &str) -> Option<&'a str> {
+        path.split('.').try_fold(node, YamlNode::child)?.text()
     }
 
     #[test]
-    fn anchors_are_copied_and_merge_keys_filled_in_below_what_is_given() {
-        let all = read("p: &p {period: 5, path: /}\nq: {<<: *p, period: 6}\nr: *p\n").expect("it is YAML");
+    fn aliases_are_expanded_and_explicit_keys_override_merge_keys() {
+        let all = parse_text("p: &p {period: 5, path: /}\nq: {<<: *p, period: 6}\nr: *p\n").expect("it is YAML");
         assert_eq!(
-            ["q.period", "q.path", "r.period"].map(|path| text(&all[0], path)),
+            ["q.period", "q.path", "r.period"].map(|path| text_at_path(&all[0], path)),
             [Some("6"), Some("/"), Some("5")]
         );
     }
 
     #[test]
-    fn of_a_key_that_stands_twice_the_later_holds_and_its_line_is_told() {
+    fn duplicate_key_uses_the_last_value_and_reports_its_line() {
         let mut twice = Vec::new();
-        let all = documents("a: 1\nb: 2\na: 3\n", 10, &mut twice).expect("it is YAML");
-        assert_eq!(text(&all[0], "a"), Some("3"));
+        let all = parse_documents("a: 1\nb: 2\na: 3\n", 10, &mut twice).expect("it is YAML");
+        assert_eq!(text_at_path(&all[0], "a"), Some("3"));
         assert_eq!(twice, [DuplicateKey { key: Some("a".to_owned()), line: 12 }]);
     }
 
     #[test]
-    fn aliases_that_copy_without_end_are_refused() {
+    fn exponential_alias_expansion_is_rejected() {
         let mut bomb = "a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n".to_owned();
         for level in 1..12 {
             let below = format!("*a{}", level - 1);
             bomb.push_str(&format!("a{level}: &a{level} [{}]\n", vec![below; 10].join(", ")));
         }
-        assert!(matches!(read(&bomb), Err(Fault::Copies { .. })));
+        assert!(matches!(parse_text(&bomb), Err(ParseError::Copies { .. })));
         let within = bomb.replace('\n', "\n  ");
-        assert!(matches!(read(&format!("spec:\n  {within}")), Err(Fault::Copies { .. })));
+        assert!(matches!(parse_text(&format!("spec:\n  {within}")), Err(ParseError::Copies { .. })));
     }
 
     #[test]
-    fn lists_and_tables_without_end_are_refused() {
-        assert!(matches!(read(&format!("a: [{}]", "1, ".repeat(MAX_WIDTH + 1))), Err(Fault::Width { .. })));
+    fn oversized_lists_mappings_and_document_streams_are_rejected() {
+        assert!(matches!(parse_text(&format!("a: [{}]", "1, ".repeat(MAX_WIDTH + 1))), Err(ParseError::Width { .. })));
         let keys: String = (0..=MAX_WIDTH).map(|key| format!("k{key}: 1\n")).collect();
-        assert!(matches!(read(&keys), Err(Fault::Width { .. })));
-        assert!(matches!(read(&"--- a\n".repeat(MAX_DOCUMENTS + 1)), Err(Fault::Documents { .. })));
+        assert!(matches!(parse_text(&keys), Err(ParseError::Width { .. })));
+        assert!(matches!(parse_text(&"--- a\n".repeat(MAX_DOCUMENTS + 1)), Err(ParseError::Documents { .. })));
     }
 
     #[test]
-    fn a_template_is_told_from_a_mistake_and_depth_has_a_limit() {
-        assert!(matches!(read("replicas: {{ .Values.replicas }}\n"), Err(Fault::Template { .. })));
-        assert!(matches!(read("a:\n\t- b\n"), Err(Fault::Syntax { .. })));
-        assert!(matches!(read(&"[".repeat(100_000)), Err(Fault::Syntax { .. })));
+    fn templates_are_distinguished_from_syntax_errors_and_depth_is_limited() {
+        assert!(matches!(parse_text("replicas: {{ .Values.replicas }}\n"), Err(ParseError::Template { .. })));
+        assert!(matches!(parse_text("a:\n\t- b\n"), Err(ParseError::Syntax { .. })));
+        assert!(matches!(parse_text(&"[".repeat(100_000)), Err(ParseError::Syntax { .. })));
     }
 
     #[test]
-    fn bookkeeping_is_left_out_and_what_follows_it_is_not() {
-        let all = read("metadata:\n  managedFields: [{a: {b: 1}}]\n  labels: {images: x}\n").expect("it is YAML");
-        assert_eq!(text(&all[0], "metadata.labels.images"), Some("x"));
+    fn managed_fields_are_dropped_and_later_keys_are_kept() {
+        let all = parse_text("metadata:\n  managedFields: [{a: {b: 1}}]\n  labels: {images: x}\n").expect("it is YAML");
+        assert_eq!(text_at_path(&all[0], "metadata.labels.images"), Some("x"));
         assert!(
             all[0]
                 .child("metadata")

@@ -26,7 +26,7 @@ pub fn misread(name: &str, answers: &str) -> Option<String> {
 }
 
 /// Returns whether the answers file has the correct answer to the question, ignoring case and surrounding whitespace.
-pub(super) fn is_answered(question: &Question, answers: &str) -> bool {
+pub(super) fn is_answered_correctly(question: &Question, answers: &str) -> bool {
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let id = sources.add("answers.toml", answers);
     let table = parse(&sources, id, &problems);
@@ -43,16 +43,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answer_counts_as_text_or_number_in_any_case() {
+    fn an_answer_may_be_text_or_a_number_and_ignores_case() {
         let question = Question { key: "spare", asks: "?", answer: "0" };
-        assert!(is_answered(&question, "spare = \"0\"") && is_answered(&question, "spare = 0"));
-        assert!(!is_answered(&question, "spare = \"1\"") && !is_answered(&question, "spare = "));
+        assert!(is_answered_correctly(&question, "spare = \"0\"") && is_answered_correctly(&question, "spare = 0"));
+        assert!(!is_answered_correctly(&question, "spare = \"1\"") && !is_answered_correctly(&question, "spare = "));
         let question = Question { key: "who", asks: "?", answer: "master-1" };
-        assert!(is_answered(&question, "who = \" Master-1 \""));
+        assert!(is_answered_correctly(&question, "who = \" Master-1 \""));
     }
 
     #[test]
-    fn a_file_that_is_no_toml_is_told_with_its_place() {
+    fn invalid_toml_is_reported_with_its_location() {
         assert_eq!(misread("answers.toml", "who = \"master-1\"\n"), None);
         let told = misread("answers.toml", "a = \"1\"\nwho = master-1\n").expect("quotes are missing");
         assert!(told.starts_with("answers.toml:2:"), "{told}");

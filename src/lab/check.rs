@@ -2,9 +2,9 @@
 
 use std::sync::atomic::AtomicBool;
 
-use super::answers::is_answered;
-use super::{Lab, Question, demands, fixed};
-use crate::prove::batch::caught;
+use super::answers::is_answered_correctly;
+use super::{Lab, Question, locked_keys, requirements};
+use crate::prove::batch::catch_failure;
 use crate::prove::counterexample::Counterexample;
 use crate::prove::{self, Ask, Failed, NoJournal, Proof, Work};
 use crate::scenario::{self, Scenario};
@@ -12,10 +12,10 @@ use crate::sim::outcome::Verdict;
 use crate::sim::{self, Watch};
 
 /// Maximum number of seeds for a lab check. An exercise needs less confidence than a CI gate.
-const SEEDS: u64 = 200;
+const MAX_SEEDS: u64 = 200;
 /// The failure rate that a lab check rules out. A preStop hook that is slightly too short loses requests on about one
 /// seed in a hundred.
-const BOUND: f64 = 0.015;
+const FAILURE_RATE_BOUND: f64 = 0.015;
 
 /// The result of checking a student's lab.
 #[derive(Debug)]
@@ -35,17 +35,19 @@ pub enum Checked {
 /// # Errors
 /// Fails if a simulation run could not be completed, as for [`prove::prove`].
 pub fn check(lab: &Lab, (text, plan): (&str, &Scenario), answers: &str, stop: &AtomicBool) -> Result<Checked, Failed> {
-    let changed = fixed::changed(lab.start, text, lab.open);
+    let changed = locked_keys::changed(lab.start, text, lab.open);
     if !changed.is_empty() {
         return Ok(Checked::Changed(changed));
     }
     if !lab.questions.is_empty() {
-        let wrong: Vec<&Question> = lab.questions.iter().filter(|one| !is_answered(one, answers)).collect();
+        let wrong: Vec<&Question> = lab.questions.iter().filter(|one| !is_answered_correctly(one, answers)).collect();
         return Ok(if wrong.is_empty() { Checked::Passed } else { Checked::Unanswered(wrong) });
     }
     let proof = proof(plan, stop)?;
     Ok(match proof.verdict {
-        Verdict::Holds => missing(lab, plan, stop)?.map_or(Checked::Passed, |missing| Checked::Fails(missing, None)),
+        Verdict::Holds => {
+            first_unmet_requirement(lab, plan, stop)?.map_or(Checked::Passed, |missing| Checked::Fails(missing, None))
+        }
         Verdict::Refuted | Verdict::Undecided => Checked::Fails(proof.finding, proof.counterexample.map(Box::new)),
     })
 }
@@ -60,8 +62,8 @@ pub fn proof(plan: &Scenario, stop: &AtomicBool) -> Result<Proof, Failed> {
         faults: 0,
         kinds,
         laws,
-        seeds: SEEDS,
-        bound: BOUND,
+        seeds: MAX_SEEDS,
+        bound: FAILURE_RATE_BOUND,
         confidence: 0.9,
         statics: false,
         faults_per_hour: None,
@@ -71,11 +73,11 @@ pub fn proof(plan: &Scenario, stop: &AtomicBool) -> Result<Proof, Failed> {
 }
 
 /// Runs seed 1 and returns the first of the lab's additional requirements that the scenario does not meet.
-fn missing(lab: &Lab, plan: &Scenario, stop: &AtomicBool) -> Result<Option<String>, Failed> {
+fn first_unmet_requirement(lab: &Lab, plan: &Scenario, stop: &AtomicBool) -> Result<Option<String>, Failed> {
     let seed = 1;
     let watch = Watch { trace: true, progress: None, stop: Some(stop) };
-    let finished = caught(seed, Vec::new, || sim::run(plan, seed, watch))?;
-    Ok(demands::missing(lab, &own(lab.start), plan, &finished))
+    let finished = catch_failure(seed, Vec::new, || sim::run(plan, seed, watch))?;
+    Ok(requirements::first_unmet(lab, &builtin_scenario(lab.start), plan, &finished))
 }
 
 /// Checks the lab's reference solution as if a student had submitted it.
@@ -83,10 +85,10 @@ fn missing(lab: &Lab, plan: &Scenario, stop: &AtomicBool) -> Result<Option<Strin
 /// # Errors
 /// The same as for [`check`].
 pub fn own_answer(lab: &Lab, stop: &AtomicBool) -> Result<Checked, Failed> {
-    check(lab, (lab.solution, &own(lab.solution)), &lab.answered(), stop)
+    check(lab, (lab.solution, &builtin_scenario(lab.solution)), &lab.answered(), stop)
 }
 
 /// Parses one of the lab's built-in scenarios, which must be valid.
-fn own(text: &str) -> Scenario {
+fn builtin_scenario(text: &str) -> Scenario {
     scenario::parse("plan.toml", text, &[], None).expect("a built-in lab scenario is invalid")
 }

@@ -5,19 +5,19 @@
 //! in a student's scenario identifies the lab, so the student's folder needs no other marker.
 
 mod answers;
-mod changes;
 mod check;
-mod demands;
+mod diff;
 pub mod exercises;
-mod fixed;
+mod locked_keys;
 mod progress;
+mod requirements;
 
 use crate::config::{Diagnostics, Sources, ValueKind, parse};
 use exercises as of;
 
 pub use answers::misread;
-pub use changes::changes;
 pub use check::{Checked, check, own_answer, proof};
+pub use diff::changes;
 pub use progress::{Progress, State};
 
 /// One lab exercise.

@@ -66,21 +66,21 @@ impl Covered {
 mod tests {
     use super::*;
 
-    fn at(secs: u64) -> Time {
+    fn at_secs(secs: u64) -> Time {
         Time::ZERO + Span::secs(secs)
     }
 
     #[test]
-    fn time_that_is_covered_twice_counts_once() {
+    fn overlapping_intervals_are_counted_once() {
         let mut covered = Covered::default();
-        covered.begin(at(10));
-        covered.begin(at(12));
-        covered.end(at(14));
-        covered.end(at(15));
-        covered.add(at(8), at(11));
-        covered.add(at(20), at(22));
-        assert_eq!(covered.total(at(30)), Span::secs(7 + 2));
-        covered.begin(at(21));
-        assert_eq!(covered.total(at(30)), Span::secs(7 + 10));
+        covered.begin(at_secs(10));
+        covered.begin(at_secs(12));
+        covered.end(at_secs(14));
+        covered.end(at_secs(15));
+        covered.add(at_secs(8), at_secs(11));
+        covered.add(at_secs(20), at_secs(22));
+        assert_eq!(covered.total(at_secs(30)), Span::secs(7 + 2));
+        covered.begin(at_secs(21));
+        assert_eq!(covered.total(at_secs(30)), Span::secs(7 + 10));
     }
 }

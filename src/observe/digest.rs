@@ -41,7 +41,7 @@ impl Default for Digest {
 }
 
 impl Digest {
-    fn word(&mut self, word: u64) {
+    fn mix_word(&mut self, word: u64) {
         self.words += 1;
         self.lanes[0] = mix(self.lanes[0] ^ word);
         self.lanes[1] = mix(self.lanes[1].rotate_left(23).wrapping_add(word ^ self.lanes[0]));
@@ -51,9 +51,9 @@ impl Digest {
     pub fn hear(&mut self, heard: &Heard, names: &impl Named) {
         let mut fact = [0_u64; 6];
         let used = encode(&heard.fact, names, &mut fact);
-        self.word(heard.at.nanos());
+        self.mix_word(heard.at.nanos());
         for word in &fact[..used] {
-            self.word(*word);
+            self.mix_word(*word);
         }
     }
 
@@ -67,7 +67,7 @@ impl Digest {
     }
 }
 
-fn unit(unit: Unit, names: &impl Named) -> u64 {
+fn unit_code(unit: Unit, names: &impl Named) -> u64 {
     match unit {
         Unit::Node(node) => names.node(node).0,
         Unit::Pool(pool) => names.pool(pool).0,
@@ -76,19 +76,19 @@ fn unit(unit: Unit, names: &impl Named) -> u64 {
     }
 }
 
-fn group(pool: Option<PoolId>, names: &impl Named) -> u64 {
+fn group_code(pool: Option<PoolId>, names: &impl Named) -> u64 {
     pool.map_or(0, |pool| names.pool(pool).0)
 }
 
-fn version(version: Version) -> u64 {
+fn version_code(version: Version) -> u64 {
     u64::from(version.minor) << 16 | u64::from(version.patch)
 }
 
-fn optional(pod: Option<PodId>, names: &impl Named) -> u64 {
+fn optional_pod_code(pod: Option<PodId>, names: &impl Named) -> u64 {
     pod.map_or(0, |pod| names.pod(pod).0)
 }
 
-fn component(component: Component) -> u64 {
+fn component_code(component: Component) -> u64 {
     match component {
         Component::ControllerManager => 0,
         Component::Scheduler => 1,
@@ -96,17 +96,17 @@ fn component(component: Component) -> u64 {
 }
 
 /// Encodes an API client as a kind code and the identity of its node, pod or actor.
-fn client(client: ClientKind, names: &impl Named) -> (u64, u64) {
+fn client_code(client: ClientKind, names: &impl Named) -> (u64, u64) {
     match client {
         ClientKind::Kubelet(of) => (0, names.node(of).0),
         ClientKind::Proxy(of) => (1, names.node(of).0),
         ClientKind::Router(of, _) => (2, names.pod(of).0),
-        ClientKind::Elected(of, on) => (3 + component(of), master(on)),
+        ClientKind::Elected(of, on) => (3 + component_code(of), member_code(on)),
         ClientKind::Operator(of) => (8, of.index() as u64),
     }
 }
 
-fn error(error: ApiError) -> u64 {
+fn error_code(error: ApiError) -> u64 {
     match error {
         ApiError::Refused => 0,
         ApiError::Reset => 1,
@@ -122,19 +122,19 @@ fn error(error: ApiError) -> u64 {
     }
 }
 
-fn master(master: MasterId) -> u64 {
+fn member_code(master: MasterId) -> u64 {
     master.index() as u64
 }
 
-fn optional_master(of: Option<MasterId>) -> u64 {
-    of.map_or(0, |of| master(of) + 1)
+fn optional_member_code(of: Option<MasterId>) -> u64 {
+    of.map_or(0, |of| member_code(of) + 1)
 }
 
-fn outcome(result: Result<(), ApiError>) -> u64 {
-    result.map_or_else(|why| error(why) + 1, |()| 0)
+fn result_code(result: Result<(), ApiError>) -> u64 {
+    result.map_or_else(|why| error_code(why) + 1, |()| 0)
 }
 
-fn endpoint(endpoint: Endpoint) -> u64 {
+fn endpoint_code(endpoint: Endpoint) -> u64 {
     match endpoint {
         Endpoint::Absent => 0,
         Endpoint::Ready => 1,
@@ -142,7 +142,7 @@ fn endpoint(endpoint: Endpoint) -> u64 {
     }
 }
 
-fn ready(ready: NodeReady) -> u64 {
+fn readiness_code(ready: NodeReady) -> u64 {
     match ready {
         NodeReady::True => 0,
         NodeReady::False => 1,
@@ -151,7 +151,7 @@ fn ready(ready: NodeReady) -> u64 {
 }
 
 /// Returns the digest tag of a trace event. New kinds get new tags; never reuse or renumber one.
-fn tag(fact: &Fact) -> u64 {
+fn event_tag(fact: &Fact) -> u64 {
     match fact {
         Fact::PodCreated { .. } => 1,
         Fact::PodBound { .. } => 2,
@@ -220,69 +220,75 @@ fn tag(fact: &Fact) -> u64 {
 }
 
 /// Writes `more` after the tag and returns the number of words used, including the tag.
-fn after(words: &mut [u64; 6], more: &[u64]) -> usize {
+fn write_fields(words: &mut [u64; 6], more: &[u64]) -> usize {
     words[1..=more.len()].copy_from_slice(more);
     more.len() + 1
 }
 
 /// Encodes the fields of an etcd cluster event. Returns the number of words used, including the tag.
-fn encode_group(fact: &Fact, words: &mut [u64; 6]) -> usize {
+fn encode_etcd(fact: &Fact, words: &mut [u64; 6]) -> usize {
     match *fact {
-        Fact::MemberIs { member, standing } => after(words, &[master(member), standing as u64]),
-        Fact::MemberCorrupt { member } => after(words, &[master(member)]),
-        Fact::QuorumIs { up, voters } => after(words, &[u64::from(up), u64::from(voters)]),
+        Fact::MemberIs { member, standing } => write_fields(words, &[member_code(member), standing as u64]),
+        Fact::MemberCorrupt { member } => write_fields(words, &[member_code(member)]),
+        Fact::QuorumIs { up, voters } => write_fields(words, &[u64::from(up), u64::from(voters)]),
         Fact::MemberRefused { member, version, cluster } => {
-            after(words, &[master(member), u64::from(version.minor), u64::from(cluster.minor)])
+            write_fields(words, &[member_code(member), u64::from(version.minor), u64::from(cluster.minor)])
         }
         Fact::Restored { age, writes, gone, back, nodes } => {
-            after(words, &[age.as_nanos(), writes, u64::from(gone), u64::from(back), u64::from(nodes)])
+            write_fields(words, &[age.as_nanos(), writes, u64::from(gone), u64::from(back), u64::from(nodes)])
         }
         _ => 1,
     }
 }
 
 /// Encodes the fields of an API server or API client event. Returns the number of words used, including the tag.
-fn encode_server(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize {
+fn encode_api(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize {
     match *fact {
         Fact::SkewBroken { master: server, server: theirs, client } => {
-            after(words, &[master(server), u64::from(theirs.minor), u64::from(client.minor)])
+            write_fields(words, &[member_code(server), u64::from(theirs.minor), u64::from(client.minor)])
         }
         Fact::ServerReady { master: server }
         | Fact::ServerStopping { master: server }
-        | Fact::ServerStopped { master: server } => after(words, &[master(server)]),
-        Fact::ServerInRotation { master: server, used } => after(words, &[master(server), u64::from(used)]),
-        Fact::ApiServes { answering, in_rotation } => after(words, &[u64::from(answering), u64::from(in_rotation)]),
-        Fact::ApiFailed { error: why } => after(words, &[error(why)]),
-        Fact::LeaseTaken { component: of, master: holder } | Fact::LeaseLost { component: of, master: holder } => {
-            after(words, &[component(of), master(holder)])
+        | Fact::ServerStopped { master: server } => write_fields(words, &[member_code(server)]),
+        Fact::ServerInRotation { master: server, used } => write_fields(words, &[member_code(server), u64::from(used)]),
+        Fact::ApiServes { answering, in_rotation } => {
+            write_fields(words, &[u64::from(answering), u64::from(in_rotation)])
         }
-        Fact::Probed { probe, target, sent, result, took } => after(
+        Fact::ApiFailed { error: why } => write_fields(words, &[error_code(why)]),
+        Fact::LeaseTaken { component: of, master: holder } | Fact::LeaseLost { component: of, master: holder } => {
+            write_fields(words, &[component_code(of), member_code(holder)])
+        }
+        Fact::Probed { probe, target, sent, result, took } => write_fields(
             words,
-            &[names.probe(probe).0, optional_master(target), sent.nanos(), outcome(result), took.as_nanos()],
+            &[names.probe(probe).0, optional_member_code(target), sent.nanos(), result_code(result), took.as_nanos()],
         ),
         Fact::ClientServed { client: of, served } => {
-            let (kind, whose) = client(of, names);
-            after(words, &[kind, whose, u64::from(served)])
+            let (kind, whose) = client_code(of, names);
+            write_fields(words, &[kind, whose, u64::from(served)])
         }
         Fact::WebhookFailed { webhook, master: server, loss, ignored } => {
-            after(words, &[webhook.index() as u64, master(server), loss as u64, u64::from(ignored)])
+            write_fields(words, &[webhook.index() as u64, member_code(server), loss as u64, u64::from(ignored)])
         }
         _ => 1,
     }
 }
 
 /// Encodes the fields of an instance or Node event. Returns the number of words used, including the tag.
-fn encode_machine(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize {
+fn encode_node(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize {
     match *fact {
         Fact::MachineLaunched { node }
         | Fact::MachineStopping { node }
         | Fact::MachineOff { node }
         | Fact::MachineUp { node }
-        | Fact::NodeDeleted { node } => after(words, &[names.node(node).0]),
-        Fact::NodeRegistered { node, version: its } => after(words, &[names.node(node).0, version(its)]),
-        Fact::NodeReadyIs { node, ready: said } => after(words, &[names.node(node).0, ready(said)]),
-        Fact::NodeCordoned { node, unschedulable } => after(words, &[names.node(node).0, u64::from(unschedulable)]),
-        Fact::LaunchRefused { pool, slot, why } => after(words, &[group(pool, names), u64::from(slot), why as u64]),
+        | Fact::NodeDeleted { node } => write_fields(words, &[names.node(node).0]),
+        Fact::NodeRegistered { node, version: its } => write_fields(words, &[names.node(node).0, version_code(its)]),
+        Fact::NodeReadyIs { node, ready: said } => write_fields(words, &[names.node(node).0, readiness_code(said)]),
+        Fact::NodeCordoned { node, unschedulable } => {
+            write_fields(words, &[names.node(node).0, u64::from(unschedulable)])
+        }
+        Fact::LaunchRefused { pool, slot, why } => {
+            write_fields(words, &[group_code(pool, names), u64::from(slot), why as u64])
+        }
         _ => 1,
     }
 }
@@ -291,31 +297,33 @@ fn encode_machine(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usiz
 fn encode_plan(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize {
     match *fact {
         Fact::StepBegan { actor, unit: of, phase } | Fact::StepEnded { actor, unit: of, phase } => {
-            after(words, &[actor.index() as u64, unit(of, names), phase as u64])
+            write_fields(words, &[actor.index() as u64, unit_code(of, names), phase as u64])
         }
-        Fact::PlanEnded { actor, completed } => after(words, &[actor.index() as u64, u64::from(completed)]),
-        Fact::RolloutStalled { app } => after(words, &[names.app(app).0]),
-        Fact::AppScaled { app, replicas } => after(words, &[names.app(app).0, u64::from(replicas)]),
-        Fact::RolloutIs { app, stage, percent } => after(words, &[names.app(app).0, stage as u64, u64::from(percent)]),
+        Fact::PlanEnded { actor, completed } => write_fields(words, &[actor.index() as u64, u64::from(completed)]),
+        Fact::RolloutStalled { app } => write_fields(words, &[names.app(app).0]),
+        Fact::AppScaled { app, replicas } => write_fields(words, &[names.app(app).0, u64::from(replicas)]),
+        Fact::RolloutIs { app, stage, percent } => {
+            write_fields(words, &[names.app(app).0, stage as u64, u64::from(percent)])
+        }
         _ => 1,
     }
 }
 
 /// Encodes the fields of an event about lost or at-risk requests. Returns the number of words used, including the tag.
 fn encode_loss(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize {
-    let whose = |group, pod, loss| (names.group(group).0, optional(pod, names), loss as u64);
+    let whose = |group, pod, loss| (names.group(group).0, optional_pod_code(pod, names), loss as u64);
     match *fact {
         Fact::RequestsLost { group, pod, loss, count, since } => {
             let (group, pod, loss) = whose(group, pod, loss);
-            after(words, &[group, pod, loss, count, since.nanos()])
+            write_fields(words, &[group, pod, loss, count, since.nanos()])
         }
         Fact::Exposed { group, pod, loss, lasting } => {
             let (group, pod, loss) = whose(group, pod, loss);
-            after(words, &[group, pod, loss, lasting.as_nanos()])
+            write_fields(words, &[group, pod, loss, lasting.as_nanos()])
         }
         Fact::ExposureBegan { group, pod, loss } | Fact::ExposureEnded { group, pod, loss } => {
             let (group, pod, loss) = whose(group, pod, loss);
-            after(words, &[group, pod, loss])
+            write_fields(words, &[group, pod, loss])
         }
         _ => 1,
     }
@@ -323,7 +331,7 @@ fn encode_loss(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize {
 
 /// Encodes a trace event into `words`, tag first, and returns the number of words used.
 fn encode(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize {
-    words[0] = tag(fact);
+    words[0] = event_tag(fact);
     match *fact {
         Fact::PodCreated { pod }
         | Fact::PodStarted { pod }
@@ -337,12 +345,12 @@ fn encode(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize {
         | Fact::PodSilent { pod }
         | Fact::PodRestarted { pod }
         | Fact::PodGone { pod }
-        | Fact::Evicted { pod } => after(words, &[names.pod(pod).0]),
-        Fact::PodPreempted { pod, by } => after(words, &[names.pod(pod).0, names.pod(by).0]),
-        Fact::PodBound { pod, node } => after(words, &[names.pod(pod).0, names.node(node).0]),
-        Fact::PodReady { pod, ready } => after(words, &[names.pod(pod).0, u64::from(ready)]),
-        Fact::EndpointSet { pod, endpoint: said } => after(words, &[names.pod(pod).0, endpoint(said)]),
-        Fact::RulesProgrammed { node, app } => after(words, &[names.node(node).0, names.app(app).0]),
+        | Fact::Evicted { pod } => write_fields(words, &[names.pod(pod).0]),
+        Fact::PodPreempted { pod, by } => write_fields(words, &[names.pod(pod).0, names.pod(by).0]),
+        Fact::PodBound { pod, node } => write_fields(words, &[names.pod(pod).0, names.node(node).0]),
+        Fact::PodReady { pod, ready } => write_fields(words, &[names.pod(pod).0, u64::from(ready)]),
+        Fact::EndpointSet { pod, endpoint: said } => write_fields(words, &[names.pod(pod).0, endpoint_code(said)]),
+        Fact::RulesProgrammed { node, app } => write_fields(words, &[names.node(node).0, names.app(app).0]),
         Fact::MachineLaunched { .. }
         | Fact::MachineStopping { .. }
         | Fact::MachineOff { .. }
@@ -351,18 +359,18 @@ fn encode(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize {
         | Fact::NodeRegistered { .. }
         | Fact::NodeReadyIs { .. }
         | Fact::NodeCordoned { .. }
-        | Fact::NodeDeleted { .. } => encode_machine(fact, names, words),
-        Fact::EvictionRefused { pod, error: why } => after(words, &[names.pod(pod).0, error(why)]),
-        Fact::MemberStarted { member } | Fact::MemberStopped { member } => after(words, &[master(member)]),
+        | Fact::NodeDeleted { .. } => encode_node(fact, names, words),
+        Fact::EvictionRefused { pod, error: why } => write_fields(words, &[names.pod(pod).0, error_code(why)]),
+        Fact::MemberStarted { member } | Fact::MemberStopped { member } => write_fields(words, &[member_code(member)]),
         Fact::MemberLeads { member, term } | Fact::MemberYields { member, term } => {
-            after(words, &[master(member), term])
+            write_fields(words, &[member_code(member), term])
         }
         Fact::SnapshotTaken
         | Fact::QuorumIs { .. }
         | Fact::Restored { .. }
         | Fact::MemberIs { .. }
         | Fact::MemberCorrupt { .. }
-        | Fact::MemberRefused { .. } => encode_group(fact, words),
+        | Fact::MemberRefused { .. } => encode_etcd(fact, words),
         Fact::ServerReady { .. }
         | Fact::ServerStopping { .. }
         | Fact::ServerStopped { .. }
@@ -374,7 +382,7 @@ fn encode(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize {
         | Fact::LeaseLost { .. }
         | Fact::Probed { .. }
         | Fact::SkewBroken { .. }
-        | Fact::WebhookFailed { .. } => encode_server(fact, names, words),
+        | Fact::WebhookFailed { .. } => encode_api(fact, names, words),
         Fact::StepBegan { .. } | Fact::StepEnded { .. } | Fact::PlanEnded { .. } => encode_plan(fact, names, words),
         Fact::RolloutIs { .. } | Fact::RolloutStalled { .. } | Fact::AppScaled { .. } => {
             encode_plan(fact, names, words)
@@ -382,7 +390,7 @@ fn encode(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize {
         Fact::RequestsLost { .. } | Fact::Exposed { .. } | Fact::ExposureBegan { .. } | Fact::ExposureEnded { .. } => {
             encode_loss(fact, names, words)
         }
-        Fact::RouterFollows { pod, app } => after(words, &[names.pod(pod).0, names.app(app).0]),
-        Fact::FaultStruck { fault } | Fact::FaultRepaired { fault } => after(words, &[fault.index() as u64]),
+        Fact::RouterFollows { pod, app } => write_fields(words, &[names.pod(pod).0, names.app(app).0]),
+        Fact::FaultStruck { fault } | Fact::FaultRepaired { fault } => write_fields(words, &[fault.index() as u64]),
     }
 }

@@ -7,9 +7,9 @@ use super::covered::Covered;
 use super::handovers::Handovers;
 use super::identities::Identities;
 use super::probed::Probed;
-use super::removals::Removals;
+use super::removals::RemovalAttribution;
 use super::{Heard, Lasting};
-use crate::base::room::push_long;
+use crate::base::vec_growth::push_to_long_vec;
 use crate::base::{IdVec, Time};
 use crate::world::ids::{ActorId, AppId, PodId};
 use crate::world::messages::fact::{Fact, Loss, StepPhase, Unit};
@@ -60,14 +60,14 @@ impl Demand {
         }
     }
 
-    fn now(&self, store: &Store) -> u32 {
+    fn required_healthy_pods(&self, store: &Store) -> u32 {
         let wanted = || self.apps.iter().map(|app| store.deployments().now(*app).replicas).sum();
         self.rule.map_or(self.healthy, |rule| Demand::of(rule, wanted()).min(wanted()))
     }
 }
 
 /// Returns, for each workload, the indices of the `demands` that apply to it.
-fn by_app(apps: usize, demands: &[Demand]) -> IdVec<AppId, Vec<usize>> {
+fn demands_by_workload(apps: usize, demands: &[Demand]) -> IdVec<AppId, Vec<usize>> {
     let mut on: IdVec<AppId, Vec<usize>> = (0..apps).map(|_| Vec::new()).collect();
     for (place, demand) in demands.iter().enumerate() {
         demand.apps.iter().for_each(|app| on[*app].push(place));
@@ -161,7 +161,7 @@ pub struct Figures {
     /// Leader failovers and API reconnections.
     pub(crate) handovers: Handovers,
     /// Injected faults and the pod failures that followed them.
-    pub(crate) removals: Removals,
+    pub(crate) removals: RemovalAttribution,
     /// For each pod, how many times its replica was replaced before it.
     depth: IdVec<PodId, u16>,
     /// Workloads whose number of healthy pods has changed since the upgrade last made progress.
@@ -174,7 +174,7 @@ pub struct Figures {
 
 impl Quorum {
     /// Records that etcd has a leader. A leader that regains quorum in the same term does not count as a change.
-    fn leads(&mut self, term: u64, at: Time) {
+    fn record_leader(&mut self, term: u64, at: Time) {
         self.leaderless.set(false, at);
         self.leader_changes += u64::from(term > self.term);
         self.term = self.term.max(term);
@@ -223,7 +223,7 @@ impl Figures {
             last_progress: Time::ZERO,
             last_ready: Time::ZERO,
             handovers: Handovers::default(),
-            removals: Removals::default(),
+            removals: RemovalAttribution::default(),
             depth: IdVec::new(),
             changed: Vec::new(),
             open: Vec::new(),
@@ -231,8 +231,8 @@ impl Figures {
         }
     }
 
-    fn step_ended(&mut self, actor: ActorId, unit: Unit, phase: StepPhase, now: Time) {
-        self.progress(now);
+    fn on_step_ended(&mut self, actor: ActorId, unit: Unit, phase: StepPhase, now: Time) {
+        self.record_progress(now);
         let same = |step: &StepSpan| step.actor == actor && step.phase == phase;
         if let Some(last) = self.open.iter().rposition(|(of, place)| *of == unit && same(&self.steps[*place])) {
             let (_, place) = self.open.remove(last);
@@ -245,13 +245,13 @@ impl Figures {
         let first = First { at: heard.at, event: heard.event };
         self.identities.hear(heard, store);
         match heard.fact {
-            Fact::QuorumIs { up, voters } => self.quorum_is(up, voters, first),
-            Fact::MemberLeads { term, .. } => self.quorum.leads(term, heard.at),
+            Fact::QuorumIs { up, voters } => self.record_quorum(up, voters, first),
+            Fact::MemberLeads { term, .. } => self.quorum.record_leader(term, heard.at),
             Fact::Restored { .. } => self.restores.push((heard.at, heard.fact)),
             Fact::MemberYields { .. } => self.quorum.leaderless.set(true, heard.at),
             Fact::ApiServes { answering, in_rotation } => {
                 self.api_gone.set(answering == 0, heard.at);
-                self.api_gap(answering == 0, first);
+                self.record_api_outage(answering == 0, first);
                 let degraded = answering > 0 && answering < in_rotation;
                 self.api_degraded.set(degraded, heard.at);
                 self.first_degraded = self.first_degraded.or(degraded.then_some(first));
@@ -260,16 +260,16 @@ impl Figures {
                 self.probed.hear((probe, target), sent, result.is_ok(), took);
             }
             Fact::ApiFailed { error } => self.api_errors += u64::from(error != ApiError::Conflict),
-            Fact::PodCreated { pod } => self.pod_created(pod, store),
-            Fact::PodReady { pod, ready } => self.pod_ready(store.pods().now(pod), ready, first),
-            Fact::PodDeleting { pod } => self.pod_deleting(pod, store, demands, first),
-            Fact::PodGone { pod } => self.pod_gone(pod, store, demands, first),
+            Fact::PodCreated { pod } => self.on_pod_created(pod, store),
+            Fact::PodReady { pod, ready } => self.on_pod_readiness(store.pods().now(pod), ready, first),
+            Fact::PodDeleting { pod } => self.on_pod_terminating(pod, store, demands, first),
+            Fact::PodGone { pod } => self.on_pod_removed(pod, store, demands, first),
             Fact::StepBegan { actor, unit, phase } => {
-                self.progress(heard.at);
+                self.record_progress(heard.at);
                 self.open.push((unit, self.steps.len()));
-                push_long(&mut self.steps, StepSpan { actor, unit, phase, start: heard.at, end: None });
+                push_to_long_vec(&mut self.steps, StepSpan { actor, unit, phase, start: heard.at, end: None });
             }
-            Fact::StepEnded { actor, unit, phase } => self.step_ended(actor, unit, phase, heard.at),
+            Fact::StepEnded { actor, unit, phase } => self.on_step_ended(actor, unit, phase, heard.at),
             Fact::RolloutStalled { app } => self.stalled.push((app, first)),
             Fact::SkewBroken { .. } => {
                 self.skew.0 += 1;
@@ -291,17 +291,17 @@ impl Figures {
             }
             Fact::Evicted { .. } => {
                 self.removals.record_eviction(first);
-                self.progress(heard.at);
+                self.record_progress(heard.at);
             }
-            Fact::PlanEnded { .. } => self.progress(heard.at),
+            Fact::PlanEnded { .. } => self.record_progress(heard.at),
             Fact::FaultStruck { fault } => self.removals.injections.push((fault, first)),
             fact => self.handovers.observe(fact, heard.at),
         }
     }
 
-    fn pod_ready(&mut self, pod: PodObject, ready: bool, first: First) {
+    fn on_pod_readiness(&mut self, pod: PodObject, ready: bool, first: First) {
         if pod.deleting.is_none() {
-            self.healthy(pod.app, ready, first);
+            self.adjust_healthy_count(pod.app, ready, first);
             if !ready {
                 self.removals.record_failure(pod.app, first.at);
             }
@@ -315,14 +315,14 @@ impl Figures {
     }
 
     /// Records upgrade progress and resets each workload's high-water mark of healthy pods.
-    fn progress(&mut self, now: Time) {
+    fn record_progress(&mut self, now: Time) {
         self.last_progress = now;
         for app in self.changed.drain(..) {
             self.apps[app].healthy_best = self.apps[app].healthy;
         }
     }
 
-    fn api_gap(&mut self, gone: bool, first: First) {
+    fn record_api_outage(&mut self, gone: bool, first: First) {
         match self.api_gaps.last_mut() {
             Some((_, end @ None)) if !gone => *end = Some(first.at),
             Some((_, None)) => {}
@@ -331,7 +331,7 @@ impl Figures {
         }
     }
 
-    fn quorum_is(&mut self, up: u32, voters: u32, first: First) {
+    fn record_quorum(&mut self, up: u32, voters: u32, first: First) {
         let margin = i64::from(up) - i64::from(voters / 2 + 1);
         self.quorum.margin = margin;
         self.quorum.margin_min = self.quorum.margin_min.min(margin);
@@ -342,7 +342,7 @@ impl Figures {
         }
     }
 
-    fn healthy(&mut self, app: AppId, more: bool, first: First) {
+    fn adjust_healthy_count(&mut self, app: AppId, more: bool, first: First) {
         if let Err(place) = self.changed.binary_search(&app) {
             self.changed.insert(place, app);
         }
@@ -352,7 +352,7 @@ impl Figures {
         app.healthy_min = app.healthy_min.min(app.healthy);
     }
 
-    fn pod_created(&mut self, pod: PodId, store: &Store) {
+    fn on_pod_created(&mut self, pod: PodId, store: &Store) {
         let app = &mut self.apps[store.pods().app(pod)];
         app.created += 1;
         let moves = app.leaving.pop_front().map_or(0, |moves| moves + 1);
@@ -360,18 +360,18 @@ impl Figures {
         *self.depth.entry(pod, 0) = u16::try_from(moves).unwrap_or(u16::MAX);
     }
 
-    fn pod_deleting(&mut self, pod: PodId, store: &Store, demands: &[Demand], first: First) {
+    fn on_pod_terminating(&mut self, pod: PodId, store: &Store, demands: &[Demand], first: First) {
         let object = store.pods().now(pod);
         let moves = self.depth.get(pod).copied().map_or(0, u32::from);
         self.apps[object.app].leaving.push_back(moves);
         if object.ready {
-            self.healthy(object.app, false, first);
-            self.deleted(object, store, demands, first);
+            self.adjust_healthy_count(object.app, false, first);
+            self.check_pdbs_after_delete(object, store, demands, first);
         }
     }
 
     /// Checks the workload's PodDisruptionBudgets after the plan has deleted one of its healthy pods.
-    fn deleted(&mut self, pod: PodObject, store: &Store, demands: &[Demand], first: First) {
+    fn check_pdbs_after_delete(&mut self, pod: PodObject, store: &Store, demands: &[Demand], first: First) {
         let app = pod.app;
         if self.removals.is_caused_by_fault(pod, store, first) {
             return self.removals.record_failure(app, first.at);
@@ -379,26 +379,26 @@ impl Figures {
         let healthy = |apps: &[AppId]| {
             apps.iter().map(|app| self.apps[*app].healthy).sum::<u32>() + self.removals.racing_failures(apps, first)
         };
-        let all = self.demands_on.get_or_insert_with(|| Arc::new(by_app(self.apps.len(), demands)));
+        let all = self.demands_on.get_or_insert_with(|| Arc::new(demands_by_workload(self.apps.len(), demands)));
         let mut concerned = all[app].iter().map(|place| &demands[*place]);
-        if concerned.any(|demand| healthy(&demand.apps) < demand.now(store)) {
+        if concerned.any(|demand| healthy(&demand.apps) < demand.required_healthy_pods(store)) {
             self.budget.0 += 1;
             self.budget.1 = self.budget.1.or(Some(first));
         }
     }
 
     /// Handles a removed Pod object. A pod removed without a graceful deletion also needs a replacement.
-    fn pod_gone(&mut self, pod: PodId, store: &Store, demands: &[Demand], first: First) {
+    fn on_pod_removed(&mut self, pod: PodId, store: &Store, demands: &[Demand], first: First) {
         let object = store.pods().now(pod);
         if object.deleting.is_none() {
             let moves = self.depth.get(pod).copied().map_or(0, u32::from);
             self.apps[object.app].leaving.push_back(moves);
             if let Some(old) = store.pods().before(pod).filter(|old| old.ready) {
-                self.healthy(object.app, false, first);
+                self.adjust_healthy_count(object.app, false, first);
                 // A force deletion is checked against PodDisruptionBudgets, but garbage collection after node deletion
                 // is not.
                 if old.node.is_some_and(|node| store.nodes().now(node).exists) {
-                    self.deleted(old, store, demands, first);
+                    self.check_pdbs_after_delete(old, store, demands, first);
                 }
             }
         }

@@ -45,11 +45,13 @@ impl Handovers {
                 let from = self.leaderless_since.take().unwrap_or(now);
                 self.completed.push(Handover { kind: HandoverKind::LeaderFailover, from, to: now });
             }
-            Fact::ServerStopping { master } | Fact::MemberStopped { member: master } => self.impair(master, now),
-            Fact::MemberStarted { member } => self.release(member, now),
+            Fact::ServerStopping { master } | Fact::MemberStopped { member: master } => {
+                self.begin_reconnection(master, now)
+            }
+            Fact::MemberStarted { member } => self.end_reconnection(member, now),
             Fact::ServerStopped { master } => {
-                self.impair(master, now);
-                self.release(master, now);
+                self.begin_reconnection(master, now);
+                self.end_reconnection(master, now);
                 self.stopped.push(master);
             }
             Fact::ServerReady { master } => self.stopped.retain(|other| *other != master),
@@ -58,13 +60,13 @@ impl Handovers {
         }
     }
 
-    fn impair(&mut self, master: MasterId, now: Time) {
+    fn begin_reconnection(&mut self, master: MasterId, now: Time) {
         if !self.stopped.contains(&master) && self.impaired.iter().all(|(other, _)| *other != master) {
             self.impaired.push((master, now));
         }
     }
 
-    fn release(&mut self, master: MasterId, now: Time) {
+    fn end_reconnection(&mut self, master: MasterId, now: Time) {
         if let Some(index) = self.impaired.iter().position(|(other, _)| *other == master) {
             let (_, from) = self.impaired.swap_remove(index);
             self.completed.push(Handover { kind: HandoverKind::ApiReconnection, from, to: now });

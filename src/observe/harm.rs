@@ -16,7 +16,7 @@ use crate::world::store::Store;
 
 /// Where and how requests fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Symptom {
+pub(crate) enum FailureSymptom {
     /// The Service has no ready endpoint.
     NoEndpoints,
     /// The load balancer has no healthy target.
@@ -38,7 +38,7 @@ pub(crate) enum Symptom {
 
 /// The steps of a new pod between its creation and becoming Ready.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Stage {
+pub(crate) enum StartupStage {
     Creation,
     Scheduling,
     /// Mounting volumes and pulling the image.
@@ -55,18 +55,18 @@ pub(crate) struct Downtime {
     pub(crate) length: Span,
     /// The trace events that completed each start-up stage of the pod that ended the downtime. Empty if no pod ended
     /// it.
-    pub(crate) recovery: Vec<(Stage, Heard)>,
+    pub(crate) recovery: Vec<(StartupStage, Heard)>,
 }
 
 impl Downtime {
     /// Whether the pod that ended the downtime was running throughout, and had only been marked as not Ready.
     pub(crate) fn had_running_pod(&self) -> bool {
         let began_unready = matches!(self.began.fact, Fact::PodReady { .. });
-        began_unready && matches!(self.recovery[..], [(Stage::Readiness, _)])
+        began_unready && matches!(self.recovery[..], [(StartupStage::Readiness, _)])
     }
 
     /// The stage that took longest, with its duration.
-    pub(crate) fn longest_wait(&self) -> Option<(Stage, Span)> {
+    pub(crate) fn slowest_stage(&self) -> Option<(StartupStage, Span)> {
         let starts = std::iter::once(self.began.at).chain(self.recovery.iter().map(|(_, end)| end.at));
         let waits = self.recovery.iter().zip(starts).map(|((stage, end), start)| (*stage, end.at.since(start)));
         waits.max_by_key(|(_, wait)| *wait)
@@ -75,7 +75,7 @@ impl Downtime {
 
 /// The requests that one symptom affects.
 #[derive(Clone, Debug)]
-pub(crate) struct Effect {
+pub(crate) struct AffectedRequests {
     pub(crate) at_risk: Covered,
     pub(crate) lost: u64,
     /// The first trace event that shows the symptom.
@@ -84,8 +84,8 @@ pub(crate) struct Effect {
 
 /// What went wrong with one workload.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Harm {
-    pub(crate) symptoms: BTreeMap<Symptom, Effect>,
+pub(crate) struct WorkloadImpact {
+    pub(crate) symptoms: BTreeMap<FailureSymptom, AffectedRequests>,
     /// The client groups whose requests were at risk.
     pub(crate) groups: BTreeSet<GroupId>,
     /// The first deletion that violated one of the workload's PodDisruptionBudgets.
@@ -95,25 +95,25 @@ pub(crate) struct Harm {
     down: Option<Downtime>,
 }
 
-impl Harm {
+impl WorkloadImpact {
     /// The longest period without a Ready pod, including one that still lasts at `now`.
-    pub(crate) fn downtime(&self, now: Time) -> Option<Downtime> {
+    pub(crate) fn longest_downtime(&self, now: Time) -> Option<Downtime> {
         let open = |down: &Downtime| Downtime { began: down.began, length: now.since(down.began.at), recovery: vec![] };
         self.longest_downtime.clone().into_iter().chain(self.down.as_ref().map(open)).max_by_key(|down| down.length)
     }
 }
 
 /// A way in which a client group's requests can fail, as trace events identify it.
-type Risk = (GroupId, Option<PodId>, Loss);
+type FailurePath = (GroupId, Option<PodId>, Loss);
 
 /// The harm to each workload so far.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Harms {
-    pub(crate) workloads: BTreeMap<AppId, Harm>,
+pub(crate) struct ImpactTracker {
+    pub(crate) workloads: BTreeMap<AppId, WorkloadImpact>,
     /// The pods whose eviction was refused and that have not been deleted since, each with the first refusal.
     pub(crate) refused: BTreeMap<PodId, Heard>,
     /// What each risk was attributed to when it began. Lost requests are reported later, when the pod may have changed.
-    risks: BTreeMap<Risk, (AppId, Symptom)>,
+    risks: BTreeMap<FailurePath, (AppId, FailureSymptom)>,
     /// Whether a pod's process is running but not listening yet.
     is_starting: IdVec<PodId, bool>,
     pdb_violations: u64,
@@ -121,31 +121,31 @@ pub(crate) struct Harms {
 
 /// The state of the run, after `figures` has processed the trace event.
 #[derive(Clone, Copy)]
-pub(crate) struct State<'a> {
+pub(crate) struct RunState<'a> {
     pub(crate) spec: &'a Spec,
     pub(crate) store: &'a Store,
     pub(crate) figures: &'a Figures,
 }
 
-impl Harms {
+impl ImpactTracker {
     /// Processes a trace event.
-    pub(crate) fn observe(&mut self, heard: &Heard, state: State<'_>) {
+    pub(crate) fn observe(&mut self, heard: &Heard, state: RunState<'_>) {
         match heard.fact {
             Fact::ExposureBegan { group, pod, loss } => {
                 self.risks.remove(&(group, pod, loss));
-                self.effect((group, pod, loss), heard, state).at_risk.begin(heard.at);
+                self.affected_requests((group, pod, loss), heard, state).at_risk.begin(heard.at);
             }
             Fact::ExposureEnded { group, pod, loss } if self.risks.contains_key(&(group, pod, loss)) => {
-                let at_risk = &mut self.effect((group, pod, loss), heard, state).at_risk;
+                let at_risk = &mut self.affected_requests((group, pod, loss), heard, state).at_risk;
                 if at_risk.is_open() {
                     at_risk.end(heard.at);
                 }
             }
             Fact::Exposed { group, pod, loss, lasting } => {
-                self.effect((group, pod, loss), heard, state).at_risk.add(heard.at - lasting, heard.at);
+                self.affected_requests((group, pod, loss), heard, state).at_risk.add(heard.at - lasting, heard.at);
             }
             Fact::RequestsLost { group, pod, loss, count, .. } => {
-                self.effect((group, pod, loss), heard, state).lost += count;
+                self.affected_requests((group, pod, loss), heard, state).lost += count;
             }
             Fact::EvictionRefused { pod, .. } => {
                 self.refused.entry(pod).or_insert(*heard);
@@ -160,21 +160,25 @@ impl Harms {
             Fact::PodExited { pod } => *self.is_starting.entry(pod, false) = false,
             fact => {
                 if let Some((pod, stage)) = completed_stage(fact) {
-                    self.note_stage(pod, stage, heard, state);
+                    self.note_startup_stage(pod, stage, heard, state);
                 }
             }
         }
     }
 
-    fn effect(&mut self, risk: Risk, heard: &Heard, state: State<'_>) -> &mut Effect {
-        let (app, symptom) = self.risks.get(&risk).copied().unwrap_or_else(|| self.attribute(risk, state));
+    fn affected_requests(&mut self, risk: FailurePath, heard: &Heard, state: RunState<'_>) -> &mut AffectedRequests {
+        let (app, symptom) = self.risks.get(&risk).copied().unwrap_or_else(|| self.attribute_to_workload(risk, state));
         self.risks.insert(risk, (app, symptom));
         let harm = self.workloads.entry(app).or_default();
         harm.groups.insert(risk.0);
-        harm.symptoms.entry(symptom).or_insert_with(|| Effect { at_risk: Covered::default(), lost: 0, first: *heard })
+        harm.symptoms.entry(symptom).or_insert_with(|| AffectedRequests {
+            at_risk: Covered::default(),
+            lost: 0,
+            first: *heard,
+        })
     }
 
-    fn attribute(&self, (group, pod, loss): Risk, state: State<'_>) -> (AppId, Symptom) {
+    fn attribute_to_workload(&self, (group, pod, loss): FailurePath, state: RunState<'_>) -> (AppId, FailureSymptom) {
         let clients = &state.spec.groups[group];
         let entry = clients.via.unwrap_or(clients.app);
         let owner = pod.map(|pod| state.store.pods().app(pod));
@@ -183,21 +187,21 @@ impl Harms {
                 // If the entry workload and the backend each have Ready pods, a proxy or a node does not know of those
                 // pods.
                 let down = [entry, clients.app].into_iter().find(|app| state.figures.apps[*app].healthy == 0);
-                return down.map_or((entry, Symptom::InTransit), |app| (app, Symptom::NoEndpoints));
+                return down.map_or((entry, FailureSymptom::InTransit), |app| (app, FailureSymptom::NoEndpoints));
             }
-            (Loss::Dns, _) => return (clients.app, Symptom::Dns),
-            (Loss::Overload, _) => return (owner.unwrap_or(clients.app), Symptom::Overload),
-            (Loss::ServerError, _) => return (owner.unwrap_or(clients.app), Symptom::ServerError),
-            (Loss::NoTarget, _) => Symptom::NoTargets,
-            (Loss::Refused | Loss::Reset | Loss::BlackHole | Loss::StreamDropped, None) => Symptom::InTransit,
-            (Loss::Refused, Some(pod)) if self.is_starting.get(pod) == Some(&true) => Symptom::Starting,
+            (Loss::Dns, _) => return (clients.app, FailureSymptom::Dns),
+            (Loss::Overload, _) => return (owner.unwrap_or(clients.app), FailureSymptom::Overload),
+            (Loss::ServerError, _) => return (owner.unwrap_or(clients.app), FailureSymptom::ServerError),
+            (Loss::NoTarget, _) => FailureSymptom::NoTargets,
+            (Loss::Refused | Loss::Reset | Loss::BlackHole | Loss::StreamDropped, None) => FailureSymptom::InTransit,
+            (Loss::Refused, Some(pod)) if self.is_starting.get(pod) == Some(&true) => FailureSymptom::Starting,
             (Loss::Refused | Loss::Reset | Loss::BlackHole | Loss::StreamDropped, Some(pod))
                 if state.store.pods().now(pod).is_live() =>
             {
-                Symptom::Failed
+                FailureSymptom::Failed
             }
-            (Loss::Refused | Loss::BlackHole, Some(_)) => Symptom::Stopped,
-            (Loss::Reset | Loss::StreamDropped, Some(_)) => Symptom::Cut,
+            (Loss::Refused | Loss::BlackHole, Some(_)) => FailureSymptom::Stopped,
+            (Loss::Reset | Loss::StreamDropped, Some(_)) => FailureSymptom::Cut,
         };
         (owner.unwrap_or(entry), symptom)
     }
@@ -214,9 +218,9 @@ impl Harms {
         }
     }
 
-    fn note_stage(&mut self, pod: PodId, stage: Stage, heard: &Heard, state: State<'_>) {
-        if matches!(stage, Stage::Preparation | Stage::StartUp) {
-            *self.is_starting.entry(pod, false) = stage == Stage::Preparation;
+    fn note_startup_stage(&mut self, pod: PodId, stage: StartupStage, heard: &Heard, state: RunState<'_>) {
+        if matches!(stage, StartupStage::Preparation | StartupStage::StartUp) {
+            *self.is_starting.entry(pod, false) = stage == StartupStage::Preparation;
         }
         let app = state.store.pods().app(pod);
         let Some(harm) = self.workloads.get_mut(&app) else { return };
@@ -230,13 +234,13 @@ impl Harms {
     }
 }
 
-fn completed_stage(fact: Fact) -> Option<(PodId, Stage)> {
+fn completed_stage(fact: Fact) -> Option<(PodId, StartupStage)> {
     match fact {
-        Fact::PodCreated { pod } => Some((pod, Stage::Creation)),
-        Fact::PodBound { pod, .. } => Some((pod, Stage::Scheduling)),
-        Fact::PodStarted { pod } | Fact::PodRestarted { pod } => Some((pod, Stage::Preparation)),
-        Fact::PodListens { pod } => Some((pod, Stage::StartUp)),
-        Fact::PodReady { pod, ready: true } => Some((pod, Stage::Readiness)),
+        Fact::PodCreated { pod } => Some((pod, StartupStage::Creation)),
+        Fact::PodBound { pod, .. } => Some((pod, StartupStage::Scheduling)),
+        Fact::PodStarted { pod } | Fact::PodRestarted { pod } => Some((pod, StartupStage::Preparation)),
+        Fact::PodListens { pod } => Some((pod, StartupStage::StartUp)),
+        Fact::PodReady { pod, ready: true } => Some((pod, StartupStage::Readiness)),
         // No other trace event, including any added later, is a step of a pod's start.
         _ => None,
     }

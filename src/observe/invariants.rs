@@ -107,27 +107,27 @@ pub enum Broken {
 
 /// The minimum time from SIGTERM to SIGKILL. Source: `pkg/kubelet/kuberuntime/kuberuntime_container.go`,
 /// minimumGracePeriodInSeconds.
-const GRACE_MIN: Span = Span::secs(2);
+const MIN_GRACE_PERIOD: Span = Span::secs(2);
 
 /// The lifecycle stages that a pod has passed, as bit flags to save memory.
 #[derive(Clone, Copy, Debug, Default)]
-struct Past(u8);
+struct PodHistory(u8);
 
-impl Past {
+impl PodHistory {
     /// The pod was created during the run. Initial pods skip the ordering checks, because their history is not traced.
-    const CREATED: Past = Past(1);
-    const BOUND: Past = Past(1 << 1);
-    const STARTED: Past = Past(1 << 2);
-    const LISTENED: Past = Past(1 << 3);
-    const READY: Past = Past(1 << 4);
-    const GONE: Past = Past(1 << 5);
+    const CREATED: PodHistory = PodHistory(1);
+    const BOUND: PodHistory = PodHistory(1 << 1);
+    const STARTED: PodHistory = PodHistory(1 << 2);
+    const LISTENED: PodHistory = PodHistory(1 << 3);
+    const READY: PodHistory = PodHistory(1 << 4);
+    const GONE: PodHistory = PodHistory(1 << 5);
     /// The pod's container has exited and has not been restarted.
-    const ENDED: Past = Past(1 << 6);
+    const EXITED: PodHistory = PodHistory(1 << 6);
 
-    fn has(self, what: Past) -> bool {
+    fn has(self, what: PodHistory) -> bool {
         self.0 & what.0 != 0
     }
-    fn add(&mut self, what: Past) {
+    fn add(&mut self, what: PodHistory) {
         self.0 |= what.0;
     }
 }
@@ -136,7 +136,7 @@ impl Past {
 #[derive(Clone, Debug, Default)]
 pub struct Invariants {
     last: Time,
-    pods: IdVec<PodId, Past>,
+    pods: IdVec<PodId, PodHistory>,
     /// When each pod last received SIGTERM. An entry is dropped once the Pod object and its container are both gone.
     sigterms: BTreeMap<PodId, Time>,
     /// Instances launched in this run that have not yet registered as nodes.
@@ -164,45 +164,45 @@ impl Invariants {
         }
         self.last = heard.at;
         match heard.fact {
-            Fact::PodCreated { pod } => self.past(pod).add(Past::CREATED),
+            Fact::PodCreated { pod } => self.history(pod).add(PodHistory::CREATED),
             Fact::PodBound { pod, node } => {
-                if self.past(pod).has(Past::BOUND) {
+                if self.history(pod).has(PodHistory::BOUND) {
                     let first = store.pods().before(pod).and_then(|pod| pod.node).unwrap_or(node);
                     return Err(Broken::Binding { pod, first, second: node });
                 }
-                self.past(pod).add(Past::BOUND);
-                self.lives(pod, "bound")?;
+                self.history(pod).add(PodHistory::BOUND);
+                self.check_not_deleted(pod, "bound")?;
             }
             Fact::PodStarted { pod } | Fact::PodRestarted { pod } => {
-                self.needs(pod, Past::BOUND, "started", "was bound")?;
-                self.past(pod).add(Past::STARTED);
-                self.past(pod).0 &= !Past::ENDED.0;
+                self.check_prerequisite(pod, PodHistory::BOUND, "started", "was bound")?;
+                self.history(pod).add(PodHistory::STARTED);
+                self.history(pod).0 &= !PodHistory::EXITED.0;
             }
             Fact::PodListens { pod } => {
-                self.needs(pod, Past::STARTED, "listening", "was started")?;
-                self.past(pod).add(Past::LISTENED);
+                self.check_prerequisite(pod, PodHistory::STARTED, "listening", "was started")?;
+                self.history(pod).add(PodHistory::LISTENED);
             }
-            Fact::PodReady { pod, ready } => self.ready(pod, ready, store)?,
+            Fact::PodReady { pod, ready } => self.check_readiness(pod, ready, store)?,
             Fact::EndpointSet { pod, endpoint: Endpoint::Ready } => {
-                self.needs(pod, Past::READY, "added to the endpoints", "was ready")?;
+                self.check_prerequisite(pod, PodHistory::READY, "added to the endpoints", "was ready")?;
             }
-            Fact::PodDeleting { pod } => self.lives(pod, "deleted")?,
+            Fact::PodDeleting { pod } => self.check_not_deleted(pod, "deleted")?,
             Fact::PodGone { pod } => {
-                self.lives(pod, "removed")?;
-                self.past(pod).add(Past::GONE);
-                self.forget(pod);
+                self.check_not_deleted(pod, "removed")?;
+                self.history(pod).add(PodHistory::GONE);
+                self.forget_sigterm(pod);
             }
             Fact::PodTerminating { pod } => {
                 self.sigterms.insert(pod, heard.at);
             }
             Fact::PodKilled { pod } => {
-                self.killed(pod, heard.at)?;
-                self.ended(pod);
+                self.check_sigkill(pod, heard.at)?;
+                self.on_container_exit(pod);
             }
-            Fact::PodExited { pod } => self.ended(pod),
-            Fact::Evicted { pod } => evicted(pod, store)?,
+            Fact::PodExited { pod } => self.on_container_exit(pod),
+            Fact::Evicted { pod } => check_eviction(pod, store)?,
             Fact::MachineLaunched { node } => self.launched.push(node),
-            Fact::NodeRegistered { node, .. } => self.registered(node, store)?,
+            Fact::NodeRegistered { node, .. } => self.check_registration(node, store)?,
             Fact::RequestsLost { group, count, .. } => {
                 let groups = self.lost.len().max(group.index() + 1);
                 self.lost.resize(groups, 0);
@@ -219,60 +219,66 @@ impl Invariants {
         self.lost.get(group.index()).copied().unwrap_or(0)
     }
 
-    fn past(&mut self, pod: PodId) -> &mut Past {
-        self.pods.entry(pod, Past::default())
+    fn history(&mut self, pod: PodId) -> &mut PodHistory {
+        self.pods.entry(pod, PodHistory::default())
     }
 
-    fn lives(&mut self, pod: PodId, what: &'static str) -> Result<(), Broken> {
-        match self.past(pod).has(Past::GONE) {
+    fn check_not_deleted(&mut self, pod: PodId, what: &'static str) -> Result<(), Broken> {
+        match self.history(pod).has(PodHistory::GONE) {
             true => Err(Broken::Revenant { pod, what }),
             false => Ok(()),
         }
     }
 
-    fn needs(&mut self, pod: PodId, what: Past, effect: &'static str, cause: &'static str) -> Result<(), Broken> {
-        let past = self.past(pod);
-        match past.has(Past::CREATED) && !past.has(what) {
+    fn check_prerequisite(
+        &mut self,
+        pod: PodId,
+        what: PodHistory,
+        effect: &'static str,
+        cause: &'static str,
+    ) -> Result<(), Broken> {
+        let past = self.history(pod);
+        match past.has(PodHistory::CREATED) && !past.has(what) {
             true => Err(Broken::Cause { pod, effect, cause }),
             false => Ok(()),
         }
     }
 
-    fn ready(&mut self, pod: PodId, ready: bool, store: &Store) -> Result<(), Broken> {
-        self.lives(pod, "ready")?;
+    fn check_readiness(&mut self, pod: PodId, ready: bool, store: &Store) -> Result<(), Broken> {
+        self.check_not_deleted(pod, "ready")?;
         if ready {
-            self.needs(pod, Past::STARTED, "ready", "was started")?;
+            self.check_prerequisite(pod, PodHistory::STARTED, "ready", "was started")?;
             if self.probed.get(store.pods().app(pod).index()).copied().unwrap_or(false) {
-                self.needs(pod, Past::LISTENED, "ready", "was listening")?;
+                self.check_prerequisite(pod, PodHistory::LISTENED, "ready", "was listening")?;
             }
-            self.past(pod).add(Past::READY);
+            self.history(pod).add(PodHistory::READY);
         }
         Ok(())
     }
 
-    fn killed(&mut self, pod: PodId, at: Time) -> Result<(), Broken> {
+    fn check_sigkill(&mut self, pod: PodId, at: Time) -> Result<(), Broken> {
         // A kill without a preceding SIGTERM counts as a grace period of zero.
         let after = self.sigterms.get(&pod).map_or(Span::ZERO, |sigterm| at.since(*sigterm));
-        match after < GRACE_MIN {
+        match after < MIN_GRACE_PERIOD {
             true => Err(Broken::Grace { pod, after }),
             false => Ok(()),
         }
     }
 
-    fn ended(&mut self, pod: PodId) {
-        self.past(pod).add(Past::ENDED);
-        self.forget(pod);
+    fn on_container_exit(&mut self, pod: PodId) {
+        self.history(pod).add(PodHistory::EXITED);
+        self.forget_sigterm(pod);
     }
 
     /// Drops the pod's SIGTERM time once its Pod object and its container are both gone.
-    fn forget(&mut self, pod: PodId) {
-        let past = *self.past(pod);
-        if past.has(Past::GONE) && past.has(Past::ENDED) {
+    fn forget_sigterm(&mut self, pod: PodId) {
+        let past = *self.history(pod);
+        if past.has(PodHistory::GONE) && past.has(PodHistory::EXITED) {
             self.sigterms.remove(&pod);
         }
     }
 
-    fn registered(&mut self, node: NodeId, store: &Store) -> Result<(), Broken> {
+    fn check_registration(&mut self, node: NodeId, store: &Store) -> Result<(), Broken> {
         let Some(place) = self.launched.iter().position(|launched| *launched == node) else { return Ok(()) };
         self.launched.swap_remove(place);
         match store.nodes().now(node).ready {
@@ -284,7 +290,7 @@ impl Invariants {
 
 /// Checks that evicting a healthy pod decremented its PodDisruptionBudget's `disruptionsAllowed` in the same revision.
 /// Source: `pkg/registry/core/pod/storage/eviction.go`, checkAndDecrement.
-fn evicted(pod: PodId, store: &Store) -> Result<(), Broken> {
+fn check_eviction(pod: PodId, store: &Store) -> Result<(), Broken> {
     let old = store.pods().before(pod).filter(|old| old.is_healthy() && old.phase == Phase::Running);
     let (Some(old), Some(at)) = (old, store.pods().since(pod)) else { return Ok(()) };
     let before = Revision(at.0.saturating_sub(1));
@@ -318,22 +324,22 @@ mod tests {
 
     /// Returns a store with one ready `web` pod, which has a readiness probe and a PodDisruptionBudget, and its
     /// self-checks.
-    fn scene() -> (Store, Invariants) {
+    fn fixture() -> (Store, Invariants) {
         let spec = small_spec();
         let mut store = Store::new(&spec);
         let node = store.add_machine(NodeObject::unregistered());
-        put(&mut store, Change::CreatePod { set: SetId(0) });
-        put(&mut store, Change::Bind { pod: POD, node });
-        put(&mut store, Change::PodStatus { pod: POD, phase: Phase::Running, ready: true });
+        apply_change(&mut store, Change::CreatePod { set: SetId(0) });
+        apply_change(&mut store, Change::Bind { pod: POD, node });
+        apply_change(&mut store, Change::PodStatus { pod: POD, phase: Phase::Running, ready: true });
         (store, Invariants::new(&spec))
     }
 
-    fn put(store: &mut Store, change: Change) {
+    fn apply_change(store: &mut Store, change: Change) {
         assert!(store.apply(&change, Time::ZERO).is_ok(), "{change:?}");
     }
 
     /// Checks `facts` one nanosecond apart and returns the result for the last. All earlier ones must pass.
-    fn last(store: &Store, invariants: &mut Invariants, facts: &[Fact]) -> Result<(), Broken> {
+    fn check_events(store: &Store, invariants: &mut Invariants, facts: &[Fact]) -> Result<(), Broken> {
         let mut result = Ok(());
         for fact in facts {
             assert_eq!(result, Ok(()));
@@ -345,28 +351,28 @@ mod tests {
 
     #[test]
     fn a_pod_is_bound_once() {
-        let (store, mut invariants) = scene();
+        let (store, mut invariants) = fixture();
         let bind = |node| Fact::PodBound { pod: POD, node: NodeId(node) };
-        assert!(matches!(last(&store, &mut invariants, &[bind(0), bind(1)]), Err(Broken::Binding { .. })));
+        assert!(matches!(check_events(&store, &mut invariants, &[bind(0), bind(1)]), Err(Broken::Binding { .. })));
     }
 
     #[test]
-    fn nothing_happens_to_a_pod_that_is_gone() {
-        let (store, mut invariants) = scene();
+    fn an_event_for_a_deleted_pod_fails_the_self_check() {
+        let (store, mut invariants) = fixture();
         let facts = [Fact::PodGone { pod: POD }, Fact::PodReady { pod: POD, ready: true }];
-        assert!(matches!(last(&store, &mut invariants, &facts), Err(Broken::Revenant { .. })));
+        assert!(matches!(check_events(&store, &mut invariants, &facts), Err(Broken::Revenant { .. })));
     }
 
     #[test]
-    fn time_never_runs_back() {
-        let (store, mut invariants) = scene();
+    fn time_never_goes_backwards() {
+        let (store, mut invariants) = fixture();
         let heard = |at| Heard { at: Time::from_nanos(at), event: 0, fact: Fact::PodExited { pod: POD } };
         assert_eq!(invariants.hear(&heard(5), &store), Ok(()));
         assert!(matches!(invariants.hear(&heard(4), &store), Err(Broken::Time { .. })));
     }
 
     #[test]
-    fn a_pods_life_has_its_order() {
+    fn pod_lifecycle_events_must_occur_in_order() {
         let life = [
             Fact::PodCreated { pod: POD },
             Fact::PodBound { pod: POD, node: NodeId(0) },
@@ -375,35 +381,35 @@ mod tests {
             Fact::PodReady { pod: POD, ready: true },
             Fact::EndpointSet { pod: POD, endpoint: Endpoint::Ready },
         ];
-        let (store, mut invariants) = scene();
-        assert_eq!(last(&store, &mut invariants, &life), Ok(()));
+        let (store, mut invariants) = fixture();
+        assert_eq!(check_events(&store, &mut invariants, &life), Ok(()));
         for left_out in 1..life.len() - 1 {
-            let (store, mut invariants) = scene();
+            let (store, mut invariants) = fixture();
             let mut part = life[..left_out].to_vec();
             part.push(life[left_out + 1]);
-            let broken = last(&store, &mut invariants, &part);
+            let broken = check_events(&store, &mut invariants, &part);
             assert!(matches!(broken, Err(Broken::Cause { .. })), "without {:?}: {broken:?}", life[left_out]);
         }
     }
 
     #[test]
-    fn a_pod_of_the_beginning_has_its_causes_before_the_run() {
-        let (store, mut invariants) = scene();
+    fn initial_pods_skip_the_lifecycle_order_checks() {
+        let (store, mut invariants) = fixture();
         let facts =
             [Fact::PodReady { pod: POD, ready: true }, Fact::EndpointSet { pod: POD, endpoint: Endpoint::Ready }];
-        assert_eq!(last(&store, &mut invariants, &facts), Ok(()));
+        assert_eq!(check_events(&store, &mut invariants, &facts), Ok(()));
     }
 
     #[test]
-    fn nobody_is_killed_who_was_not_told_to_end() {
-        let (store, mut invariants) = scene();
+    fn sigkill_must_be_preceded_by_sigterm() {
+        let (store, mut invariants) = fixture();
         let killed = Heard { at: Time::ZERO + Span::secs(100), event: 0, fact: Fact::PodKilled { pod: POD } };
         assert_eq!(invariants.hear(&killed, &store), Err(Broken::Grace { pod: POD, after: Span::ZERO }));
     }
 
     #[test]
     fn two_seconds_lie_between_sigterm_and_sigkill() {
-        let (store, mut invariants) = scene();
+        let (store, mut invariants) = fixture();
         let mut hear = |at, fact| invariants.hear(&Heard { at: Time::ZERO + at, event: 0, fact }, &store);
         assert_eq!(hear(Span::secs(1), Fact::PodTerminating { pod: POD }), Ok(()));
         assert_eq!(hear(Span::secs(3), Fact::PodKilled { pod: POD }), Ok(()));
@@ -413,7 +419,7 @@ mod tests {
     }
 
     #[test]
-    fn an_eviction_costs_one_of_the_disruptions_allowed() {
+    fn an_eviction_must_decrement_disruptions_allowed() {
         let (budget, evicted) = (BudgetId(0), Fact::Evicted { pod: POD });
         let status = |store: &Store, allowed| Change::BudgetStatus {
             budget,
@@ -427,34 +433,34 @@ mod tests {
         let evict = Change::Evict { pod: POD, grace: None };
         let delete = Change::DeletePod { pod: POD, grace: None };
         for (allowed, change, right) in [(1, &evict, true), (1, &delete, false), (0, &delete, false)] {
-            let (mut store, mut invariants) = scene();
+            let (mut store, mut invariants) = fixture();
             let said = status(&store, allowed);
-            put(&mut store, said);
-            put(&mut store, change.clone());
-            let result = last(&store, &mut invariants, &[evicted]);
+            apply_change(&mut store, said);
+            apply_change(&mut store, change.clone());
+            let result = check_events(&store, &mut invariants, &[evicted]);
             assert_eq!(result.is_ok(), right, "{allowed} allowed, {change:?}: {result:?}");
         }
     }
 
     #[test]
-    fn a_new_machine_registers_before_it_is_ready() {
+    fn a_new_node_registers_before_it_is_ready() {
         for ready in [NodeReady::False, NodeReady::True] {
-            let (mut store, mut invariants) = scene();
+            let (mut store, mut invariants) = fixture();
             let (node, version) = (NodeId(0), Version::new(1, 15, 7));
-            put(&mut store, Change::RegisterNode { node, version });
-            put(&mut store, Change::NodeStatus { node, ready });
+            apply_change(&mut store, Change::RegisterNode { node, version });
+            apply_change(&mut store, Change::NodeStatus { node, ready });
             let facts = [Fact::MachineLaunched { node }, Fact::NodeRegistered { node, version }];
-            let result = last(&store, &mut invariants, &facts);
+            let result = check_events(&store, &mut invariants, &facts);
             assert_eq!(result.is_ok(), ready == NodeReady::False, "{result:?}");
         }
     }
 
     #[test]
-    fn losses_are_counted_as_they_are_told() {
-        let (store, mut invariants) = scene();
+    fn lost_requests_are_summed_per_client_group() {
+        let (store, mut invariants) = fixture();
         let lost =
             |count| Fact::RequestsLost { group: GroupId(2), pod: None, loss: Loss::Refused, count, since: Time::ZERO };
-        assert_eq!(last(&store, &mut invariants, &[lost(3), lost(4)]), Ok(()));
+        assert_eq!(check_events(&store, &mut invariants, &[lost(3), lost(4)]), Ok(()));
         assert_eq!((invariants.told(GroupId(2)), invariants.told(GroupId(0))), (7, 0));
     }
 }

@@ -145,7 +145,7 @@ pub static CATALOG: &[Law] = &[
              a loss of quorum.",
             &["etcd documentation, FAQ: \"What is failure tolerance?\""],
         ),
-        judge: quorum,
+        judge: check_quorum,
         shows: |fact| matches!(fact, Fact::QuorumIs { up, voters } if *up < voters / 2 + 1),
     },
     Law {
@@ -158,7 +158,7 @@ pub static CATALOG: &[Law] = &[
             &["rollproof's choice: the time at risk of dropping requests is checked so that the verdict does not \
                  depend on when requests happen to arrive"],
         ),
-        judge: exposure,
+        judge: check_time_at_risk,
         shows: |fact| matches!(fact, Fact::ExposureBegan { .. } | Fact::Exposed { .. }),
     },
     Law {
@@ -168,7 +168,7 @@ pub static CATALOG: &[Law] = &[
             "The no-loss invariant counts the client requests that were actually lost in the run with this seed.",
             &["rollproof's choice: by default no request may be lost, because that is what zero downtime means"],
         ),
-        judge: loss,
+        judge: check_lost_requests,
         shows: |fact| matches!(fact, Fact::RequestsLost { .. }),
     },
     Law {
@@ -180,7 +180,7 @@ pub static CATALOG: &[Law] = &[
              servers.",
             &["Kubernetes documentation, \"Version Skew Policy\""],
         ),
-        judge: skew,
+        judge: check_version_skew,
         shows: |fact| matches!(fact, Fact::SkewBroken { .. }),
     },
     Law {
@@ -196,7 +196,7 @@ pub static CATALOG: &[Law] = &[
             &["rollproof's choice: API downtime has no default limit, because the acceptable amount is for the \
                  cluster operator to decide"],
         ),
-        judge: api_path,
+        judge: check_api_path,
         shows: |fact| matches!(fact, Fact::ApiServes { answering, in_rotation } if *answering == 0 || answering < in_rotation),
     },
     Law {
@@ -209,7 +209,7 @@ pub static CATALOG: &[Law] = &[
              injected fault deletes do not count.",
             &["Kubernetes documentation, \"Specifying a Disruption Budget for your Application\""],
         ),
-        judge: budgets,
+        judge: check_pdbs,
         shows: |fact| matches!(fact, Fact::PodDeleting { .. } | Fact::PodGone { .. }),
     },
     Law {
@@ -221,7 +221,7 @@ pub static CATALOG: &[Law] = &[
              running.",
             &["Kubernetes documentation, \"Force Delete StatefulSet Pods\""],
         ),
-        judge: identity,
+        judge: check_stateful_pod_identity,
         shows: |fact| matches!(fact, Fact::PodStarted { .. } | Fact::PodRestarted { .. }),
     },
     Law {
@@ -232,7 +232,7 @@ pub static CATALOG: &[Law] = &[
              Progressing condition. It does not roll back, and the old pods keep serving.",
             &["kubernetes pkg/controller/deployment/progress.go"],
         ),
-        judge: progress,
+        judge: check_progress,
         shows: |fact| matches!(fact, Fact::RolloutStalled { .. }),
     },
     Law {
@@ -243,7 +243,7 @@ pub static CATALOG: &[Law] = &[
              \"may-stop-safely\"` to accept that.",
             &["rollproof's choice: a stalled upgrade is reported as a result, not as a simulator error"],
         ),
-        judge: completion,
+        judge: check_completion,
         shows: |_| false,
     },
     Law {
@@ -255,7 +255,7 @@ pub static CATALOG: &[Law] = &[
              than its maxUnavailable pods are missing. A StatefulSet or DaemonSet needs at least one healthy pod.",
             &["kubernetes pkg/controller/deployment/sync.go, calculateStatus: MinimumReplicasAvailable"],
         ),
-        judge: available,
+        judge: check_availability,
         shows: |fact| {
             matches!(fact, Fact::PodDeleting { .. } | Fact::PodReady { ready: false, .. } | Fact::PodGone { .. })
         },
@@ -274,9 +274,9 @@ pub fn shows(name: &str, fact: &Fact) -> bool {
 }
 
 /// The start of the run, used when no first occurrence was recorded.
-const START: First = First { at: Time::ZERO, event: 0 };
+const RUN_START: First = First { at: Time::ZERO, event: 0 };
 
-fn quorum(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
+fn check_quorum(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
     let quorum = &evidence.figures.quorum;
     let (lost, _, breaks) = quorum.broken.figures(evidence.end);
     let first = quorum
@@ -285,16 +285,16 @@ fn quorum(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
     let up = quorum.up_min;
     let message = format!(
         "etcd lost quorum {} for {:.1} s in total: only {up} voting member{} up, so no writes could be committed",
-        times(breaks),
+        format_times(breaks),
         lost.as_secs_f64(),
         if up == 1 { " was" } else { "s were" },
     );
     Some(Breach { first, message })
 }
 
-fn exposure(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
+fn check_time_at_risk(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
     objective.max_exposed.filter(|most| evidence.exposed > *most)?;
-    let first = evidence.figures.first_exposed.unwrap_or(START);
+    let first = evidence.figures.first_exposed.unwrap_or(RUN_START);
     let message = match evidence.exposed < Span::millis(1) {
         true => format!("at risk of dropping requests for less than 1 ms ({} lost in this run)", evidence.lost),
         false => {
@@ -305,17 +305,17 @@ fn exposure(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
     Some(Breach { first, message })
 }
 
-fn loss(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
+fn check_lost_requests(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
     objective.max_lost.filter(|most| evidence.lost > *most)?;
-    let first = evidence.figures.first_lost.iter().flatten().min_by_key(|first| first.at).copied().unwrap_or(START);
+    let first = evidence.figures.first_lost.iter().flatten().min_by_key(|first| first.at).copied().unwrap_or(RUN_START);
     Some(Breach { first, message: format!("{} requests were lost", evidence.lost) })
 }
 
-fn api_path(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
-    api_gap(evidence, objective).or_else(|| api_degraded(evidence, objective))
+fn check_api_path(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
+    check_api_outage(evidence, objective).or_else(|| check_api_degraded(evidence, objective))
 }
 
-fn api_gap(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
+fn check_api_outage(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
     let most = objective.max_api_gap?;
     let lasted = |(first, end): &(First, Option<Time>)| end.unwrap_or(evidence.end).since(first.at);
     let gap = evidence.figures.api_gaps.iter().find(|gap| lasted(gap) > most)?;
@@ -324,10 +324,10 @@ fn api_gap(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
     Some(Breach { first: gap.0, message })
 }
 
-fn api_degraded(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
+fn check_api_degraded(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
     let (degraded, _, _) = evidence.figures.api_degraded.figures(evidence.end);
     let most = objective.max_api_degraded.filter(|most| degraded > *most)?;
-    let first = evidence.figures.first_degraded.unwrap_or(START);
+    let first = evidence.figures.first_degraded.unwrap_or(RUN_START);
     let message = format!(
         "some Kubernetes API requests could fail for {:.1} s in total; max_api_degraded allows {most}",
         degraded.as_secs_f64()
@@ -335,7 +335,7 @@ fn api_degraded(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach
     Some(Breach { first, message })
 }
 
-fn skew(evidence: &Evidence<'_>, _: &Objective) -> Option<Breach> {
+fn check_version_skew(evidence: &Evidence<'_>, _: &Objective) -> Option<Breach> {
     let (count, first) = evidence.figures.skew;
     let plural = if count == 1 { "" } else { "s" };
     Some(Breach {
@@ -344,21 +344,21 @@ fn skew(evidence: &Evidence<'_>, _: &Objective) -> Option<Breach> {
     })
 }
 
-fn budgets(evidence: &Evidence<'_>, _: &Objective) -> Option<Breach> {
+fn check_pdbs(evidence: &Evidence<'_>, _: &Objective) -> Option<Breach> {
     let (count, first) = evidence.figures.budget;
     Some(Breach {
         first: first?,
         message: format!(
             "a pod deletion left a workload with fewer healthy pods than its PodDisruptionBudget requires ({})",
-            times(count)
+            format_times(count)
         ),
     })
 }
 
-fn identity(evidence: &Evidence<'_>, _: &Objective) -> Option<Breach> {
+fn check_stateful_pod_identity(evidence: &Evidence<'_>, _: &Objective) -> Option<Breach> {
     let identities = &evidence.figures.identities;
     let (app, ordinal, first) = identities.twice?;
-    let (name, times) = (&evidence.spec.apps[app].name, times(identities.times));
+    let (name, times) = (&evidence.spec.apps[app].name, format_times(identities.times));
     Some(Breach {
         first,
         message: format!(
@@ -368,7 +368,7 @@ fn identity(evidence: &Evidence<'_>, _: &Objective) -> Option<Breach> {
     })
 }
 
-fn available(evidence: &Evidence<'_>, _: &Objective) -> Option<Breach> {
+fn check_availability(evidence: &Evidence<'_>, _: &Objective) -> Option<Breach> {
     // Availability after the upgrade cannot be judged if the time limit was reached first.
     if matches!(evidence.ending.0, Ending::Horizon(_)) {
         return None;
@@ -389,7 +389,7 @@ fn available(evidence: &Evidence<'_>, _: &Objective) -> Option<Breach> {
     Some(Breach { first, message })
 }
 
-fn progress(evidence: &Evidence<'_>, _: &Objective) -> Option<Breach> {
+fn check_progress(evidence: &Evidence<'_>, _: &Objective) -> Option<Breach> {
     let (app, first) = *evidence.figures.stalled.first()?;
     let asked = &evidence.spec.apps[app];
     let deadline = asked.rollout.progress_deadline;
@@ -397,7 +397,7 @@ fn progress(evidence: &Evidence<'_>, _: &Objective) -> Option<Breach> {
     Some(Breach { first, message })
 }
 
-fn completion(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
+fn check_completion(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
     let (ending, at) = evidence.ending;
     let message = match ending {
         Ending::Completed => return None,
@@ -409,7 +409,7 @@ fn completion(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> 
     Some(Breach { first: First { at, event: u64::MAX }, message })
 }
 
-fn times(n: u64) -> String {
+fn format_times(n: u64) -> String {
     match n {
         1 => "once".to_owned(),
         2 => "twice".to_owned(),
@@ -422,7 +422,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn laws_have_unique_names_and_the_default_objective_asks_for_all() {
+    fn invariant_names_are_unique_and_the_default_objective_checks_all() {
         for law in CATALOG {
             assert_eq!(CATALOG.iter().filter(|other| other.name() == law.name()).count(), 1);
             assert_eq!(find(law.name()).map(|found| found.entry.about), Some(law.entry.about));
@@ -431,13 +431,13 @@ mod tests {
     }
 
     #[test]
-    fn an_api_without_a_server_in_rotation_shows_that_its_path_is_broken() {
+    fn no_api_server_in_rotation_violates_the_api_path_invariant() {
         let serves = |answering, in_rotation| shows(API_PATH, &Fact::ApiServes { answering, in_rotation });
         assert_eq!([serves(0, 0), serves(0, 3), serves(2, 3), serves(3, 3)], [true, true, true, false]);
     }
 
     #[test]
-    fn a_plan_that_stops_safely_breaks_completion_only_when_it_must_complete() {
+    fn a_safely_stopped_upgrade_violates_completion_only_if_it_is_required() {
         let figures = Figures::new(3, 1, [2].into_iter());
         let spec = crate::world::testkit::small_spec();
         let ending = Ending::Stalled("pdb web allows 0".to_owned());
@@ -451,7 +451,7 @@ mod tests {
             spec: &spec,
         };
         let strict = Objective::default();
-        assert!(completion(&evidence, &strict).is_some());
-        assert!(completion(&evidence, &Objective { completion: Completion::MayStopSafely, ..strict }).is_none());
+        assert!(check_completion(&evidence, &strict).is_some());
+        assert!(check_completion(&evidence, &Objective { completion: Completion::MayStopSafely, ..strict }).is_none());
     }
 }

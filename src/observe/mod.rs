@@ -12,10 +12,10 @@ pub mod invariants;
 pub mod laws;
 pub mod own;
 pub mod probed;
+pub(crate) mod propagation_outage;
 pub(crate) mod removals;
 pub mod tell;
 pub mod trace;
-pub(crate) mod unheard;
 
 use crate::base::{Span, Time};
 use crate::world::messages::fact::Fact;
@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn time_adds_up_over_stretches_and_the_last_counts_until_the_end() {
+    fn durations_add_up_and_an_open_interval_counts_until_the_end() {
         let at = |secs| Time::ZERO + Span::secs(secs);
         let mut lasting = Lasting::default();
         lasting.set(true, at(1));

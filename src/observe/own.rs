@@ -30,11 +30,11 @@ impl<'a> Truth<'a> {
     }
     /// Returns the number of the workload's pods that are Ready and not terminating, or `None` for an unknown name.
     pub fn ready(&self, app: &str) -> Option<u32> {
-        self.app(app).map(|app| self.figures.apps[app].healthy)
+        self.find_workload(app).map(|app| self.figures.apps[app].healthy)
     }
     /// Returns the workload's current desired replica count, or `None` for an unknown name.
     pub fn wanted(&self, app: &str) -> Option<u32> {
-        self.app(app).map(|app| self.store.deployments().now(app).replicas)
+        self.find_workload(app).map(|app| self.store.deployments().now(app).replicas)
     }
     /// Returns the names of all workloads, in scenario order.
     pub fn apps(&self) -> impl Iterator<Item = &'a str> + use<'a> {
@@ -46,11 +46,11 @@ impl<'a> Truth<'a> {
     }
     /// Returns the number of registered nodes, including control-plane nodes.
     pub fn nodes(&self) -> usize {
-        self.count(|_| true)
+        self.count_nodes(|_| true)
     }
     /// Returns the number of Ready nodes, including control-plane nodes.
     pub fn ready_nodes(&self) -> usize {
-        self.count(|ready| ready == NodeReady::True)
+        self.count_nodes(|ready| ready == NodeReady::True)
     }
     /// Returns the number of client requests reported as lost so far. Losses are counted per interval, so they can be
     /// reported late, but no later than the end of the run.
@@ -61,10 +61,10 @@ impl<'a> Truth<'a> {
     pub fn steps_under_way(&self) -> usize {
         self.figures.steps.iter().filter(|step| step.end.is_none()).count()
     }
-    fn app(&self, name: &str) -> Option<AppId> {
+    fn find_workload(&self, name: &str) -> Option<AppId> {
         self.spec.apps.entries().find(|(_, app)| app.name == name).map(|(id, _)| id)
     }
-    fn count(&self, which: impl Fn(NodeReady) -> bool) -> usize {
+    fn count_nodes(&self, which: impl Fn(NodeReady) -> bool) -> usize {
         let nodes = self.store.nodes();
         nodes.ids().map(|id| nodes.now(id)).filter(|node| node.exists && which(node.ready)).count()
     }
@@ -72,7 +72,7 @@ impl<'a> Truth<'a> {
 
 /// When a custom invariant's condition must be true.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum When {
+enum CheckTiming {
     Always,
     Eventually,
     Sometimes,
@@ -105,7 +105,7 @@ enum When {
 #[derive(Clone)]
 pub struct Law {
     name: Arc<str>,
-    when: When,
+    when: CheckTiming,
     holds: Arc<dyn Fn(&Truth<'_>) -> bool + Send + Sync>,
 }
 
@@ -118,16 +118,16 @@ impl fmt::Debug for Law {
 impl Law {
     /// Creates an invariant that must be true at all times. The first violation refutes the plan.
     pub fn always(name: &str, holds: impl Fn(&Truth<'_>) -> bool + Send + Sync + 'static) -> Law {
-        Law { name: name.into(), when: When::Always, holds: Arc::new(holds) }
+        Law { name: name.into(), when: CheckTiming::Always, holds: Arc::new(holds) }
     }
     /// Creates an invariant that must be true at least once per run. Otherwise, the plan is refuted at the end of the
     /// run.
     pub fn eventually(name: &str, holds: impl Fn(&Truth<'_>) -> bool + Send + Sync + 'static) -> Law {
-        Law { name: name.into(), when: When::Eventually, holds: Arc::new(holds) }
+        Law { name: name.into(), when: CheckTiming::Eventually, holds: Arc::new(holds) }
     }
     /// Creates a coverage condition. A run in which it is never true is undecided.
     pub fn sometimes(name: &str, holds: impl Fn(&Truth<'_>) -> bool + Send + Sync + 'static) -> Law {
-        Law { name: name.into(), when: When::Sometimes, holds: Arc::new(holds) }
+        Law { name: name.into(), when: CheckTiming::Sometimes, holds: Arc::new(holds) }
     }
     /// Returns the invariant's name.
     pub fn name(&self) -> &str {
@@ -163,7 +163,7 @@ impl Watched {
     /// Evaluates every invariant whose result is not yet decided.
     pub fn ask(&mut self, truth: &Truth<'_>, event: u64) {
         for (law, first) in self.laws.iter_mut().filter(|(_, first)| first.is_none()) {
-            let settles = (law.holds)(truth) != (law.when == When::Always);
+            let settles = (law.holds)(truth) != (law.when == CheckTiming::Always);
             *first = settles.then_some(First { at: truth.at, event });
         }
     }
@@ -174,12 +174,14 @@ impl Watched {
                 |first, what: &str| Breach { first, message: format!("custom invariant `{}` {what}", law.name) };
             let at_end = First { at: end, event: u64::MAX };
             let shown = match (law.when, first) {
-                (When::Always, Some(first)) => Shown::Broken(breach(*first, "was violated")),
-                (When::Eventually, None) => Shown::Broken(breach(at_end, "was never satisfied during the run")),
-                (When::Sometimes, None) => {
+                (CheckTiming::Always, Some(first)) => Shown::Broken(breach(*first, "was violated")),
+                (CheckTiming::Eventually, None) => Shown::Broken(breach(at_end, "was never satisfied during the run")),
+                (CheckTiming::Sometimes, None) => {
                     Shown::NotExercised(breach(at_end, "was never satisfied, so the run did not exercise it"))
                 }
-                (When::Always, None) | (When::Eventually | When::Sometimes, Some(_)) => return None,
+                (CheckTiming::Always, None) | (CheckTiming::Eventually | CheckTiming::Sometimes, Some(_)) => {
+                    return None;
+                }
             };
             Some((law.name(), shown))
         })
@@ -192,7 +194,7 @@ mod tests {
     use crate::world::testkit::small_spec;
 
     #[test]
-    fn a_law_is_settled_at_its_first_moment_and_what_is_never_so_counts_at_the_end() {
+    fn a_custom_invariant_fails_at_its_first_violation_or_at_the_end_if_never_met() {
         let spec = small_spec();
         let (store, figures) = (Store::new(&spec), Figures::new(3, 1, spec.apps.iter().map(|app| app.replicas)));
         let after = |at: u64| move |truth: &Truth<'_>| truth.time() >= Span::secs(at);

@@ -6,7 +6,7 @@ use crate::base::{Span, Time};
 use crate::world::ids::{MasterId, ProbeId};
 
 /// A probe request that takes longer than this counts as slow. Matches the threshold in our real-cluster measurements.
-const SLOW: Span = Span::millis(500);
+const SLOW_THRESHOLD: Span = Span::millis(500);
 
 /// The results of one synthetic probe against one target.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -40,8 +40,8 @@ impl Probed {
     pub fn hear(&mut self, of: (ProbeId, Option<MasterId>), sent: Time, ok: bool, took: Span) {
         let series = self.series.entry(of).or_default();
         match ok {
-            true => series.succeeded(sent, took),
-            false => series.has_failed(sent, took),
+            true => series.record_success(sent, took),
+            false => series.record_failure(sent, took),
         }
     }
 
@@ -52,9 +52,9 @@ impl Probed {
 }
 
 impl Series {
-    fn succeeded(&mut self, sent: Time, took: Span) {
+    fn record_success(&mut self, sent: Time, took: Span) {
         self.ok += 1;
-        self.slow += u64::from(took > SLOW);
+        self.slow += u64::from(took > SLOW_THRESHOLD);
         self.slowest = self.slowest.max(took);
         let at = sent + took;
         let Some(last) = self.last_ok else {
@@ -68,7 +68,7 @@ impl Series {
         self.last_ok = Some(last.max(at));
     }
 
-    fn has_failed(&mut self, sent: Time, took: Span) {
+    fn record_failure(&mut self, sent: Time, took: Span) {
         self.failed += 1;
         self.fail_after = self.fail_after.max(took);
         let (first, last) = self.failed_sent.unwrap_or((sent, sent));
@@ -80,23 +80,23 @@ impl Series {
 mod tests {
     use super::*;
 
-    fn at(ms: u64) -> Time {
+    fn at_millis(ms: u64) -> Time {
         Time::ZERO + Span::millis(ms)
     }
 
     #[test]
-    fn the_longest_gap_lies_between_answers_and_failures_are_dated_by_their_sending() {
+    fn longest_gap_is_between_responses_and_failures_use_their_send_time() {
         let (mut probed, of) = (Probed::default(), (ProbeId(0), None));
-        probed.hear(of, at(0), true, Span::millis(5));
-        probed.hear(of, at(20), true, Span::millis(5));
-        probed.hear(of, at(900), true, Span::millis(700));
+        probed.hear(of, at_millis(0), true, Span::millis(5));
+        probed.hear(of, at_millis(20), true, Span::millis(5));
+        probed.hear(of, at_millis(900), true, Span::millis(700));
         // These failures were sent earlier but are recorded later. They do not affect the longest gap.
-        probed.hear(of, at(60), false, Span::secs(7));
-        probed.hear(of, at(40), false, Span::secs(7));
+        probed.hear(of, at_millis(60), false, Span::secs(7));
+        probed.hear(of, at_millis(40), false, Span::secs(7));
         let series = probed.of(ProbeId(0), None);
         assert_eq!((series.ok, series.failed, series.slow), (3, 2, 1));
-        assert_eq!(series.longest_gap, Some((Span::millis(1_575), at(25))));
-        assert_eq!((series.failed_sent, series.fail_after), (Some((at(40), at(60))), Span::secs(7)));
+        assert_eq!(series.longest_gap, Some((Span::millis(1_575), at_millis(25))));
+        assert_eq!((series.failed_sent, series.fail_after), (Some((at_millis(40), at_millis(60))), Span::secs(7)));
         assert_eq!(probed.of(ProbeId(0), Some(MasterId(0))), Series::default());
     }
 }

@@ -7,20 +7,20 @@ use crate::world::store::{PodObject, Store};
 
 /// How long a PodDisruptionBudget's status may lag behind a pod failure. The Eviction API checks only that status, so
 /// it admits an eviction that races the failure, whatever the plan. An estimate: one watch event and one write.
-const STATUS_LAG: Span = Span::secs(1);
+const PDB_STATUS_LAG: Span = Span::secs(1);
 
 /// The injected faults of a run, and the pods that they have just taken out of service.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Removals {
+pub(crate) struct RemovalAttribution {
     /// Every injection so far, in time order.
     pub(crate) injections: Vec<(FaultId, First)>,
     /// The simulation event of the latest admitted eviction.
     eviction: Option<u64>,
-    /// Pod failures since the first injection. Entries older than [`STATUS_LAG`] are dropped lazily.
+    /// Pod failures since the first injection. Entries older than [`PDB_STATUS_LAG`] are dropped lazily.
     failures: Vec<(AppId, Time)>,
 }
 
-impl Removals {
+impl RemovalAttribution {
     pub(super) fn record_eviction(&mut self, now: First) {
         self.eviction = Some(now.event);
     }
@@ -28,7 +28,7 @@ impl Removals {
     /// Records that a healthy pod of `app` was lost without the plan removing it.
     pub(super) fn record_failure(&mut self, app: AppId, now: Time) {
         if !self.injections.is_empty() {
-            self.failures.retain(|(_, at)| now.since(*at) <= STATUS_LAG);
+            self.failures.retain(|(_, at)| now.since(*at) <= PDB_STATUS_LAG);
             self.failures.push((app, now));
         }
     }
@@ -42,7 +42,7 @@ impl Removals {
 
     /// The number of pods of `apps` that failed too recently for the eviction being admitted `now` to account for them.
     pub(super) fn racing_failures(&self, apps: &[AppId], now: First) -> u32 {
-        let races = |(app, at): &&(AppId, Time)| apps.contains(app) && now.at.since(*at) <= STATUS_LAG;
+        let races = |(app, at): &&(AppId, Time)| apps.contains(app) && now.at.since(*at) <= PDB_STATUS_LAG;
         if self.eviction == Some(now.event) { self.failures.iter().filter(races).count() as u32 } else { 0 }
     }
 }

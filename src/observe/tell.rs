@@ -9,23 +9,23 @@ use crate::world::store::{Component, Endpoint, NodeReady};
 use crate::world::tables::watch::ClientKind;
 
 /// Maximum number of events shown in a causal chain. The root cause and the latest events are kept.
-const CHAIN_MAX: usize = 12;
+const MAX_CHAIN_EVENTS: usize = 12;
 
-fn pod(names: &Names, pod: PodId) -> &str {
+fn pod_name(names: &Names, pod: PodId) -> &str {
     names.pods.get(pod).map_or("(unknown)", String::as_str)
 }
 
-fn node(names: &Names, node: NodeId) -> &str {
+fn node_name(names: &Names, node: NodeId) -> &str {
     names.nodes.get(node).map_or("(unknown)", String::as_str)
 }
 
-fn workload(names: &Names, app: AppId) -> &str {
+fn workload_name(names: &Names, app: AppId) -> &str {
     names.apps.get(app).map_or("a workload", String::as_str)
 }
 
-fn unit(names: &Names, unit: Unit) -> String {
+fn unit_name(names: &Names, unit: Unit) -> String {
     match unit {
-        Unit::Node(id) => node(names, id).to_owned(),
+        Unit::Node(id) => node_name(names, id).to_owned(),
         Unit::Pool(pool) => format!("node pool {}", pool.index() + 1),
         Unit::Masters => "the control plane".to_owned(),
         Unit::Cluster => "the cluster".to_owned(),
@@ -33,11 +33,11 @@ fn unit(names: &Names, unit: Unit) -> String {
 }
 
 /// Returns a suffix with the fault's kind and target, or an empty string if they are unknown.
-fn named(names: &Names, fault: FaultId) -> String {
+fn fault_suffix(names: &Names, fault: FaultId) -> String {
     names.faults.get(fault.index()).map_or_else(String::new, |name| format!(": {name}"))
 }
 
-fn component(component: Component) -> &'static str {
+fn component_name(component: Component) -> &'static str {
     match component {
         Component::ControllerManager => "kube-controller-manager",
         Component::Scheduler => "kube-scheduler",
@@ -45,7 +45,7 @@ fn component(component: Component) -> &'static str {
 }
 
 /// Describes the start of an upgrade phase for a node, a node pool, the control plane or the cluster.
-fn phase_started(unit: &str, phase: StepPhase) -> String {
+fn describe_phase_start(unit: &str, phase: StepPhase) -> String {
     match phase {
         StepPhase::Premarked => format!("preparation of {unit} for the upgrade started"),
         StepPhase::SurgeWait => format!("{unit} is waiting for surge capacity"),
@@ -63,8 +63,8 @@ fn phase_started(unit: &str, phase: StepPhase) -> String {
 }
 
 /// Describes an event that involves only a pod; `None` for other events.
-fn of_pod(fact: &Fact, names: &Names) -> Option<String> {
-    let name = |id: PodId| pod(names, id);
+fn describe_pod_event(fact: &Fact, names: &Names) -> Option<String> {
+    let name = |id: PodId| pod_name(names, id);
     Some(match *fact {
         Fact::PodCreated { pod } => format!("pod {} was created", name(pod)),
         Fact::PodStarted { pod } => format!("pod {} started", name(pod)),
@@ -101,8 +101,8 @@ fn of_pod(fact: &Fact, names: &Names) -> Option<String> {
 }
 
 /// Describes an event that involves only a node; `None` for other events.
-fn of_node(fact: &Fact, names: &Names) -> Option<String> {
-    let name = |id: NodeId| node(names, id);
+fn describe_node_event(fact: &Fact, names: &Names) -> Option<String> {
+    let name = |id: NodeId| node_name(names, id);
     Some(match *fact {
         Fact::MachineLaunched { node } => format!("node {} was launched", name(node)),
         Fact::MachineStopping { node } => format!("node {} began shutting down", name(node)),
@@ -121,7 +121,7 @@ fn of_node(fact: &Fact, names: &Names) -> Option<String> {
 }
 
 /// Describes an event of a control-plane process; `None` for other events.
-fn of_master(fact: &Fact) -> Option<String> {
+fn describe_control_plane_event(fact: &Fact) -> Option<String> {
     let at = |master: MasterId| format!("on master-{}", master.index() + 1);
     Some(match *fact {
         Fact::MemberStarted { member } => format!("etcd {} started", at(member)),
@@ -152,20 +152,22 @@ fn of_master(fact: &Fact) -> Option<String> {
         Fact::SkewBroken { master, server, client } => {
             format!("version skew violation: a {client} component connected to the {server} API server {}", at(master))
         }
-        Fact::LeaseTaken { component: of, master } => format!("{} {} became leader", component(of), at(master)),
-        Fact::LeaseLost { component: of, master } => format!("{} {} lost its leader lease", component(of), at(master)),
+        Fact::LeaseTaken { component: of, master } => format!("{} {} became leader", component_name(of), at(master)),
+        Fact::LeaseLost { component: of, master } => {
+            format!("{} {} lost its leader lease", component_name(of), at(master))
+        }
         _ => return None,
     })
 }
 
 /// Describes an API client gaining or losing access to the API server; `None` for other events.
-fn of_client(fact: &Fact, names: &Names) -> Option<String> {
+fn describe_api_client_event(fact: &Fact, names: &Names) -> Option<String> {
     let Fact::ClientServed { client, served } = *fact else { return None };
     let who = match client {
-        ClientKind::Kubelet(at) => format!("the kubelet on {}", node(names, at)),
-        ClientKind::Proxy(at) => format!("kube-proxy on {}", node(names, at)),
-        ClientKind::Router(of, _) => format!("proxy pod {}", pod(names, of)),
-        ClientKind::Elected(of, on) => format!("{} on master-{}", component(of), on.index() + 1),
+        ClientKind::Kubelet(at) => format!("the kubelet on {}", node_name(names, at)),
+        ClientKind::Proxy(at) => format!("kube-proxy on {}", node_name(names, at)),
+        ClientKind::Router(of, _) => format!("proxy pod {}", pod_name(names, of)),
+        ClientKind::Elected(of, on) => format!("{} on master-{}", component_name(of), on.index() + 1),
         ClientKind::Operator(_) => "the operator's API client".to_owned(),
     };
     Some(if served {
@@ -176,7 +178,7 @@ fn of_client(fact: &Fact, names: &Names) -> Option<String> {
 }
 
 /// Describes a stage of a workload's rollout.
-fn rollout(app: &str, stage: RolloutStage, percent: u32) -> String {
+fn describe_rollout(app: &str, stage: RolloutStage, percent: u32) -> String {
     match stage {
         RolloutStage::Began => format!("rollout of a new version of {app} started"),
         RolloutStage::Weighted => format!("the new version of {app} now receives {percent}% of requests"),
@@ -188,15 +190,15 @@ fn rollout(app: &str, stage: RolloutStage, percent: u32) -> String {
 }
 
 /// Describes a refused instance launch; `None` for other events.
-fn of_cloud(fact: &Fact) -> Option<String> {
+fn describe_cloud_event(fact: &Fact) -> Option<String> {
     let Fact::LaunchRefused { pool, slot, why } = *fact else { return None };
     let group = pool.map_or("the control plane".to_owned(), |pool| format!("node pool {}", pool.index() + 1));
     Some(format!("failed to launch node {} of {group}: {}", slot + 1, why.name()))
 }
 
 /// Describes lost or at-risk client requests; `None` for other events.
-fn of_users(fact: &Fact, names: &Names) -> Option<String> {
-    let at_pod = |of: Option<PodId>| of.map_or(String::new(), |of| format!(" at pod {}", pod(names, of)));
+fn describe_request_event(fact: &Fact, names: &Names) -> Option<String> {
+    let at_pod = |of: Option<PodId>| of.map_or(String::new(), |of| format!(" at pod {}", pod_name(names, of)));
     let group = |group| names.groups.get(group).map_or("a client group", String::as_str);
     Some(match *fact {
         Fact::RequestsLost { group: of, pod: at, loss, count, .. } => {
@@ -227,27 +229,31 @@ fn of_users(fact: &Fact, names: &Names) -> Option<String> {
 
 /// Describes a trace event in one sentence.
 pub fn fact(fact: &Fact, names: &Names) -> String {
-    if let Some(words) = of_pod(fact, names).or_else(|| of_node(fact, names)) {
+    if let Some(words) = describe_pod_event(fact, names).or_else(|| describe_node_event(fact, names)) {
         return words;
     }
-    let rare = || of_cloud(fact).or_else(|| of_client(fact, names));
-    if let Some(words) = of_master(fact).or_else(|| of_users(fact, names)).or_else(rare) {
+    let rare = || describe_cloud_event(fact).or_else(|| describe_api_client_event(fact, names));
+    if let Some(words) =
+        describe_control_plane_event(fact).or_else(|| describe_request_event(fact, names)).or_else(rare)
+    {
         return words;
     }
     match *fact {
-        Fact::PodBound { pod: id, node: to } => format!("pod {} was scheduled to {}", pod(names, id), node(names, to)),
+        Fact::PodBound { pod: id, node: to } => {
+            format!("pod {} was scheduled to {}", pod_name(names, id), node_name(names, to))
+        }
         Fact::NodeRegistered { node: at, version } => {
-            format!("node {} registered with version {version}", node(names, at))
+            format!("node {} registered with version {version}", node_name(names, at))
         }
         Fact::RolloutStalled { app } => {
-            let app = workload(names, app);
+            let app = workload_name(names, app);
             format!("the rollout of {app} exceeded its progress deadline")
         }
         Fact::RulesProgrammed { node: at, app } => {
-            format!("kube-proxy on {} updated its rules for {}", node(names, at), workload(names, app))
+            format!("kube-proxy on {} updated its rules for {}", node_name(names, at), workload_name(names, app))
         }
         Fact::RouterFollows { pod: id, app } => {
-            format!("proxy pod {} updated its backends for {}", pod(names, id), workload(names, app))
+            format!("proxy pod {} updated its backends for {}", pod_name(names, id), workload_name(names, app))
         }
         Fact::WebhookFailed { webhook, master, loss, ignored } => {
             let name = names.webhooks.get(webhook).map_or("(unknown)", String::as_str);
@@ -259,24 +265,28 @@ pub fn fact(fact: &Fact, names: &Names) -> String {
             let (server, how) = (master.index() + 1, loss.name());
             format!("the API server on master-{server} failed to call webhook {name} ({how}): {then}")
         }
-        Fact::RolloutIs { app, stage, percent } => rollout(workload(names, app), stage, percent),
+        Fact::RolloutIs { app, stage, percent } => describe_rollout(workload_name(names, app), stage, percent),
         Fact::AppScaled { app, replicas } => {
-            format!("replica count of {} was set to {replicas}", workload(names, app))
+            format!("replica count of {} was set to {replicas}", workload_name(names, app))
         }
         Fact::QuorumIs { up, voters } => format!("{up} of {voters} etcd voting members are up"),
         Fact::ApiServes { answering, in_rotation } => {
             format!("{answering} of {in_rotation} API servers in rotation are responding")
         }
         Fact::ApiFailed { error } => format!("an API request failed: {}", error.name()),
-        Fact::StepBegan { unit: of, phase: into, .. } => phase_started(&unit(names, of), into),
-        Fact::StepEnded { unit: of, phase: left, .. } => format!("{}: {} phase ended", unit(names, of), left.name()),
+        Fact::StepBegan { unit: of, phase: into, .. } => describe_phase_start(&unit_name(names, of), into),
+        Fact::StepEnded { unit: of, phase: left, .. } => {
+            format!("{}: {} phase ended", unit_name(names, of), left.name())
+        }
         Fact::PlanEnded { actor, completed } => {
             // Actor 0 is the upgrade strategy.
             let subject = if actor.index() == 0 { "the upgrade" } else { "a rollout or other background operation" };
             format!("{subject} {}", if completed { "completed" } else { "failed" })
         }
-        Fact::FaultStruck { fault } => format!("fault {} was injected{}", fault.index() + 1, named(names, fault)),
-        Fact::FaultRepaired { fault } => format!("fault {} ended{}", fault.index() + 1, named(names, fault)),
+        Fact::FaultStruck { fault } => {
+            format!("fault {} was injected{}", fault.index() + 1, fault_suffix(names, fault))
+        }
+        Fact::FaultRepaired { fault } => format!("fault {} ended{}", fault.index() + 1, fault_suffix(names, fault)),
         Fact::Probed { target, result, took, .. } => {
             let to = target.map_or("the load balancer".to_owned(), |master| format!("master-{}", master.index() + 1));
             let how = result.map_or_else(|why| format!("failed ({})", why.name()), |()| "succeeded".to_owned());
@@ -287,27 +297,28 @@ pub fn fact(fact: &Fact, names: &Names) -> String {
 }
 
 /// Describes a trace event with its time.
-pub(crate) fn line(record: &Record, names: &Names) -> String {
+pub(crate) fn describe_record(record: &Record, names: &Names) -> String {
     format!("{} {}", record.at, fact(&record.fact, names))
 }
 
 /// Returns the causal chain of the first trace event that matches `wanted`, one line per event, root cause first.
 pub fn chain(trace: &Trace, wanted: impl Fn(&Record) -> bool) -> Vec<String> {
-    trace.records.iter().position(wanted).map(|last| chain_at(trace, last)).unwrap_or_default()
+    trace.records.iter().position(wanted).map(|last| causal_chain_at(trace, last)).unwrap_or_default()
 }
 
 /// Like [`chain`], for a trace event that is already known.
-pub(crate) fn chain_to(trace: &Trace, record: &Record) -> Vec<String> {
+pub(crate) fn causal_chain_to(trace: &Trace, record: &Record) -> Vec<String> {
     let first = trace.records.partition_point(|other| other.at < record.at);
     let offset = trace.records[first..].iter().position(|other| other == record);
-    offset.map(|offset| chain_at(trace, first + offset)).unwrap_or_default()
+    offset.map(|offset| causal_chain_at(trace, first + offset)).unwrap_or_default()
 }
 
-fn chain_at(trace: &Trace, last: usize) -> Vec<String> {
+fn causal_chain_at(trace: &Trace, last: usize) -> Vec<String> {
     let places = leading_to(trace, last);
-    let mut lines: Vec<String> = places.iter().map(|place| line(&trace.records[*place], &trace.names)).collect();
-    if lines.len() > CHAIN_MAX {
-        let cut = lines.len() - CHAIN_MAX;
+    let mut lines: Vec<String> =
+        places.iter().map(|place| describe_record(&trace.records[*place], &trace.names)).collect();
+    if lines.len() > MAX_CHAIN_EVENTS {
+        let cut = lines.len() - MAX_CHAIN_EVENTS;
         lines.splice(1..=cut, [format!("... {cut} events omitted")]);
     }
     lines

@@ -18,9 +18,9 @@ use crate::world::messages::fact::StepPhase;
 use crate::world::spec::Spec;
 
 /// Approximate number of injections that are run to the end as a cross-check, regardless of their equivalence class.
-const CHECKED: u64 = 64;
+const CROSS_CHECK_SAMPLE_SIZE: u64 = 64;
 /// If there are at most this many injections, all are run, which takes only seconds.
-const FEW: u64 = 40_000;
+const MAX_EXHAUSTIVE_INJECTIONS: u64 = 40_000;
 
 /// Which fault injections are simulated, and for how long.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,16 +54,16 @@ pub struct Part {
 
 impl Part {
     /// Whether a batch belongs to this shard. Decided by the hash of its name, so that all processes agree.
-    pub(super) fn has(self, batch: &str) -> bool {
-        self.is_of(Name::new(batch).0)
+    pub(super) fn contains_batch(self, batch: &str) -> bool {
+        self.contains_index(Name::new(batch).0)
     }
 
     /// Whether a seed of a comparison belongs to this shard. Seeds are assigned round-robin to balance the load.
-    pub(super) fn has_seed(self, seed: u64) -> bool {
-        self.is_of(seed.saturating_sub(1))
+    pub(super) fn contains_seed(self, seed: u64) -> bool {
+        self.contains_index(seed.saturating_sub(1))
     }
 
-    fn is_of(self, number: u64) -> bool {
+    fn contains_index(self, number: u64) -> bool {
         number % u64::from(self.of.max(1)) == u64::from(self.number.saturating_sub(1))
     }
 }
@@ -76,7 +76,7 @@ impl Default for Manner {
 
 /// Whether and how one fault injection is simulated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Lot {
+pub(super) enum Selection {
     /// Simulated as a representative of its equivalence class.
     Stands,
     /// Simulated to the end of the upgrade, to cross-check the shortcuts.
@@ -87,7 +87,7 @@ pub(super) enum Lot {
 
 /// A point in the fault-free run at which faults are injected.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Moment<'a> {
+pub(super) struct InjectionPoint<'a> {
     /// The upgrade phase that the point belongs to, if any.
     pub(super) begun: Option<&'a Begun>,
     /// The position within the phase: 0 for the start, 1 for the middle, 2 for the end.
@@ -98,9 +98,9 @@ pub(super) struct Moment<'a> {
 
 /// The properties that equivalent injection points share.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Sort {
+struct PointClass {
     phase: Option<StepPhase>,
-    group: Option<Group>,
+    group: Option<NodeGroupKey>,
     /// Number of nodes in the node group that the upgrade has not touched yet.
     ahead: u32,
     part: usize,
@@ -111,7 +111,7 @@ struct Sort {
 
 /// The node group that an upgrade phase belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Group {
+enum NodeGroupKey {
     Masters,
     Pool(usize),
     /// The cluster as a whole, or a surge node.
@@ -119,14 +119,14 @@ enum Group {
 }
 
 /// Counts the injections seen in each equivalence class, and decides which ones to simulate.
-pub(super) struct Classes {
+pub(super) struct EquivalenceClasses {
     reach: Reach,
     likeness: IdVec<AppId, u32>,
     /// The kind index and target index of each fault.
     aimed: Vec<(usize, usize)>,
     targets: Vec<Target>,
     situations: BTreeMap<Situation, u32>,
-    sorts: BTreeMap<Sort, u32>,
+    sorts: BTreeMap<PointClass, u32>,
     kinds: usize,
     /// Injections seen per class. Indexed by class of injection point, then by target state, whether the target's
     /// workload has an endpoint change, and fault kind.
@@ -138,16 +138,17 @@ pub(super) struct Classes {
     of: u64,
 }
 
-impl Classes {
+impl EquivalenceClasses {
     /// Creates empty classes for the faults in `aimed`, of which `of` injections are expected in total.
-    pub(super) fn new(reach: Reach, aimed: &[Aimed], spec: &Spec, seed: u64, of: u64) -> Classes {
+    pub(super) fn new(reach: Reach, aimed: &[Aimed], spec: &Spec, seed: u64, of: u64) -> EquivalenceClasses {
         let (mut kinds, mut targets) = (Vec::new(), Vec::new());
-        let places =
-            aimed.iter().map(|one| (place_of(&mut kinds, one.kind.entry.name), place_of(&mut targets, one.target)));
+        let places = aimed
+            .iter()
+            .map(|one| (index_or_push(&mut kinds, one.kind.entry.name), index_or_push(&mut targets, one.target)));
         let aimed = places.collect();
         let mut draw = Draws::new(seed, 1).at(0, Name::new("a check of alike faults"), 0);
-        let drawn: BTreeSet<u64> = (0..CHECKED).map(|_| draw.below(of)).collect();
-        Classes {
+        let drawn: BTreeSet<u64> = (0..CROSS_CHECK_SAMPLE_SIZE).map(|_| draw.below(of)).collect();
+        EquivalenceClasses {
             reach,
             likeness: likeness(spec),
             aimed,
@@ -164,19 +165,19 @@ impl Classes {
 
     /// Decides for each of these injection points and each fault whether to simulate it, given the current state of
     /// `run`.
-    pub(super) fn lots(&mut self, run: &Simulation, moments: &[Moment<'_>]) -> Vec<Vec<Lot>> {
+    pub(super) fn select(&mut self, run: &Simulation, moments: &[InjectionPoint<'_>]) -> Vec<Vec<Selection>> {
         if self.reach == Reach::Every || moments.is_empty() {
-            return vec![vec![Lot::Stands; self.aimed.len()]; moments.len()];
+            return vec![vec![Selection::Stands; self.aimed.len()]; moments.len()];
         }
         let scene = run.scene(&self.likeness);
         let situations = &mut self.situations;
-        let standing: Vec<u32> = self.targets.iter().map(|target| number(situations, scene.of(*target))).collect();
+        let standing: Vec<u32> = self.targets.iter().map(|target| intern(situations, scene.of(*target))).collect();
         let mut all = Vec::new();
         for moment in moments {
-            let sort = number(&mut self.sorts, sort(moment, &scene));
+            let sort = intern(&mut self.sorts, point_class(moment, &scene));
             let changing: Vec<AppId> = moment.beside.iter().flat_map(|beside| scene.apps_of(&beside.pods)).collect();
             let class = |(target, situation): (&Target, &u32)| {
-                (*situation as usize * 2 + usize::from(is_of(*target, &changing))) * self.kinds
+                (*situation as usize * 2 + usize::from(targets_any_of(*target, &changing))) * self.kinds
             };
             let classes: Vec<usize> = self.targets.iter().zip(&standing).map(class).collect();
             self.met.resize(self.sorts.len(), Vec::new());
@@ -189,9 +190,9 @@ impl Classes {
                 let met = &mut met[classes[*target] + kind];
                 *met += 1;
                 lots.push(match is_drawn {
-                    true => Lot::Checks,
-                    false if self.of <= FEW || stands(*met) => Lot::Stands,
-                    false => Lot::Alike,
+                    true => Selection::Checks,
+                    false if self.of <= MAX_EXHAUSTIVE_INJECTIONS || is_representative(*met) => Selection::Stands,
+                    false => Selection::Alike,
                 });
             }
             all.push(lots);
@@ -200,23 +201,23 @@ impl Classes {
     }
 }
 
-fn sort(moment: &Moment<'_>, scene: &Scene<'_>) -> Sort {
+fn point_class(moment: &InjectionPoint<'_>, scene: &Scene<'_>) -> PointClass {
     let group = |begun: &Begun| match begun.unit {
-        Some(PlanUnit::Master(_) | PlanUnit::Masters) => (Group::Masters, scene.ahead(None)),
+        Some(PlanUnit::Master(_) | PlanUnit::Masters) => (NodeGroupKey::Masters, scene.ahead(None)),
         Some(PlanUnit::Machine { pool, .. } | PlanUnit::Pool(pool)) => {
-            (Group::Pool(pool.index()), scene.ahead(Some(pool)))
+            (NodeGroupKey::Pool(pool.index()), scene.ahead(Some(pool)))
         }
-        Some(PlanUnit::Cluster) | None => (Group::Other, 0),
+        Some(PlanUnit::Cluster) | None => (NodeGroupKey::Other, 0),
     };
     let (group, ahead) = moment.begun.map(group).unzip();
     let changes =
         moment.beside.map_or([false; 4], |beside| [beside.leader, beside.lease, !beside.pods.is_empty(), beside.after]);
     let phase = moment.begun.map(|begun| begun.phase);
-    Sort { phase, group, ahead: ahead.unwrap_or_default(), part: moment.part, changes }
+    PointClass { phase, group, ahead: ahead.unwrap_or_default(), part: moment.part, changes }
 }
 
 /// Whether the target is one of these workloads or one of their pods.
-fn is_of(target: Target, apps: &[AppId]) -> bool {
+fn targets_any_of(target: Target, apps: &[AppId]) -> bool {
     match target {
         Target::Pod { app, .. } | Target::App(app) => apps.contains(&app),
         _ => false,
@@ -225,18 +226,18 @@ fn is_of(target: Target, apps: &[AppId]) -> bool {
 
 /// Whether the `met`-th member of an equivalence class of fault injections is simulated: the 1st, 4th, 16th and so on,
 /// because random timings still differ within a class.
-fn stands(met: u32) -> bool {
+fn is_representative(met: u32) -> bool {
     met.is_power_of_two() && met.trailing_zeros().is_multiple_of(2)
 }
 
-fn place_of<T: PartialEq>(known: &mut Vec<T>, one: T) -> usize {
+fn index_or_push<T: PartialEq>(known: &mut Vec<T>, one: T) -> usize {
     known.iter().position(|other| *other == one).unwrap_or_else(|| {
         known.push(one);
         known.len() - 1
     })
 }
 
-fn number<T: Ord>(known: &mut BTreeMap<T, u32>, one: T) -> u32 {
+fn intern<T: Ord>(known: &mut BTreeMap<T, u32>, one: T) -> u32 {
     let next = known.len() as u32;
     *known.entry(one).or_insert(next)
 }

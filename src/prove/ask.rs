@@ -140,35 +140,35 @@ pub fn laws(names: &[String]) -> Result<Vec<&'static str>, UnknownLaw> {
 mod tests {
     use super::*;
 
-    fn named(names: &[&str]) -> Vec<&'static str> {
+    fn resolved_kind_names(names: &[&str]) -> Vec<&'static str> {
         let names: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
         kinds(&names).expect("they are known").iter().map(|kind| kind.entry.name).collect()
     }
 
     #[test]
-    fn what_is_asked_by_default_is_what_the_command_asks() {
+    fn the_default_is_one_independent_fault_and_10000_seeds() {
         let ask = Ask::default();
         let kinds: Vec<&str> = ask.kinds.iter().map(|kind| kind.entry.name).collect();
-        assert_eq!(kinds, named(&["independent"]));
+        assert_eq!(kinds, resolved_kind_names(&["independent"]));
         assert_eq!((ask.faults, ask.seeds, ask.mistake()), (1, 10_000, None));
     }
 
     #[test]
-    fn core_is_four_kinds_and_a_part_of_independent() {
-        let core = named(&["core"]);
+    fn the_core_fault_set_is_four_of_the_independent_kinds() {
+        let core = resolved_kind_names(&["core"]);
         assert_eq!(core, ["node-power-off", "etcd-member-stop", "api-server-crash", "controller-manager-crash"]);
-        let independent = named(&["independent"]);
+        let independent = resolved_kind_names(&["independent"]);
         assert!(core.iter().all(|kind| independent.contains(kind)));
         assert!(!independent.contains(&"zone-outage") && !independent.contains(&"api-cut"));
     }
 
     #[test]
-    fn kinds_and_sets_may_be_mixed_and_count_once() {
-        assert_eq!(named(&["zone-outage", "core", "node-power-off"]).len(), 5);
+    fn fault_kinds_and_sets_can_be_mixed_without_duplicates() {
+        assert_eq!(resolved_kind_names(&["zone-outage", "core", "node-power-off"]).len(), 5);
     }
 
     #[test]
-    fn a_slip_is_answered_with_what_was_probably_meant() {
+    fn a_misspelled_name_gets_a_suggestion() {
         let slip = kinds(&["independant".to_owned()]).expect_err("no such set");
         assert_eq!(slip.nearest, Some("independent"));
         assert_eq!(laws(&["etcd-quorom".to_owned()]).expect_err("no such law").nearest, Some("etcd-quorum"));

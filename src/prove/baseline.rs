@@ -86,8 +86,8 @@ impl BaselineFile {
     /// Adds or replaces the entry of the proof's plan.
     pub fn accept(&mut self, proof: &Proof) {
         self.baseline.plans.insert(plan_of(proof), Accepted::of(proof));
-        self.risks.flaws.insert(plan_of(proof), StoredRisk::all(&proof.risks.flaws));
-        self.risks.residual_risks.insert(plan_of(proof), StoredRisk::all(&proof.risks.residual_risks));
+        self.risks.flaws.insert(plan_of(proof), StoredRisk::from_risks(&proof.risks.flaws));
+        self.risks.residual_risks.insert(plan_of(proof), StoredRisk::from_risks(&proof.risks.residual_risks));
     }
 
     /// The ways in which the proof is worse than the entry of its plan, one line each.
@@ -103,7 +103,7 @@ impl BaselineFile {
 
 /// Separates the proof options from the model version in `Accepted::asked`. Entries of model version 1 lack this
 /// suffix.
-const MODEL: &str = ", model ";
+const MODEL_SEPARATOR: &str = ", model ";
 
 impl Default for Baseline {
     fn default() -> Baseline {
@@ -119,10 +119,10 @@ pub fn plan_of(proof: &Proof) -> String {
 /// Formats the options of a proof on one line, as a baseline stores them.
 pub fn question(ask: &Ask) -> String {
     let kinds: Vec<&str> = ask.kinds.iter().map(|kind| kind.entry.name).collect();
-    worded((ask.faults, &kinds), ask.laws.as_deref(), (ask.seeds, ask.bound, ask.confidence))
+    format_options((ask.faults, &kinds), ask.laws.as_deref(), (ask.seeds, ask.bound, ask.confidence))
 }
 
-fn worded(
+fn format_options(
     (faults, kinds): (u32, &[&str]),
     laws: Option<&[&str]>,
     (seeds, bound, confidence): (u64, f64, f64),
@@ -133,7 +133,7 @@ fn worded(
 }
 
 /// Splits formatted proof options into names and values.
-fn parts(question: &str) -> Vec<(&str, &str)> {
+fn split_options(question: &str) -> Vec<(&str, &str)> {
     question.split(", ").map(|part| part.split_once(' ').unwrap_or((part, ""))).collect()
 }
 
@@ -147,10 +147,10 @@ impl Accepted {
             *refuting.entry(stage.faults).or_default() += stage.tally.refuted;
         }
         let sampled = (scope.seeds, scope.bound, scope.confidence);
-        let question = worded((scope.faults, &scope.kinds), scope.laws.as_deref(), sampled);
+        let question = format_options((scope.faults, &scope.kinds), scope.laws.as_deref(), sampled);
         let millis = tallies().map(|tally| tally.exposed_max.div_ceil(1_000_000)).max().unwrap_or(0);
         Accepted {
-            asked: format!("{question}{MODEL}{}", proof.model_version),
+            asked: format!("{question}{MODEL_SEPARATOR}{}", proof.model_version),
             refuted: proof.verdict == Verdict::Refuted,
             refuting,
             lost: tallies().map(|tally| tally.lost_max).max().unwrap_or(0),
@@ -162,19 +162,19 @@ impl Accepted {
 
     /// The proof's options, without the model version.
     pub fn question(&self) -> &str {
-        self.asked.split_once(MODEL).map_or(&self.asked, |(question, _)| question)
+        self.asked.split_once(MODEL_SEPARATOR).map_or(&self.asked, |(question, _)| question)
     }
 
     /// Describes each option in which `question` differs from this entry's options.
     pub fn apart(&self, question: &str) -> Vec<String> {
-        let (before, now) = (parts(self.question()), parts(question));
+        let (before, now) = (split_options(self.question()), split_options(question));
         let differ = before.iter().zip(&now).filter(|(before, now)| before != now);
         differ.map(|((name, before), (_, now))| format!("{name}: was {before}, now {now}")).collect()
     }
 
     /// The version of the simulation model that produced this entry.
     pub fn model_version(&self) -> &str {
-        self.asked.split_once(MODEL).map_or("1", |(_, version)| version)
+        self.asked.split_once(MODEL_SEPARATOR).map_or("1", |(_, version)| version)
     }
 
     /// Describes each regression from this entry to `now`. If this entry is unfinished, only the verdict is compared.
@@ -215,7 +215,7 @@ impl Accepted {
 mod tests {
     use super::*;
 
-    fn accepted() -> Accepted {
+    fn sample_entry() -> Accepted {
         let refuting = BTreeMap::from([(0, 0), (1, 3)]);
         Accepted {
             asked: String::new(),
@@ -229,28 +229,28 @@ mod tests {
     }
 
     #[test]
-    fn what_was_accepted_of_the_first_model_answers_the_same_question() {
+    fn an_entry_without_a_model_version_is_read_as_version_1() {
         let asked = "faults 1, kinds a,b, laws of the objective, seeds 100, bound 0.05, confidence 0.95";
-        let first = Accepted { asked: asked.to_owned(), ..accepted() };
-        let second = Accepted { asked: format!("{asked}, model 2"), ..accepted() };
+        let first = Accepted { asked: asked.to_owned(), ..sample_entry() };
+        let second = Accepted { asked: format!("{asked}, model 2"), ..sample_entry() };
         assert_eq!((first.question(), first.model_version()), (second.question(), "1"));
         assert_eq!(second.model_version(), "2");
     }
 
     #[test]
-    fn questions_that_differ_are_told_apart_by_their_parts() {
+    fn each_differing_proof_option_is_reported() {
         let asked = "faults 1, kinds a,b, laws of the objective, seeds 100, bound 0.05, confidence 0.95, model 2";
-        let before = Accepted { asked: asked.to_owned(), ..accepted() };
+        let before = Accepted { asked: asked.to_owned(), ..sample_entry() };
         let now = "faults 2, kinds a,b, laws no-loss, seeds 100, bound 0.05, confidence 0.95";
         assert_eq!(before.apart(now), ["faults: was 1, now 2", "laws: was of the objective, now no-loss"]);
         assert!(before.apart(before.question()).is_empty());
     }
 
     #[test]
-    fn each_figure_that_is_worse_is_told_and_no_other() {
-        assert!(accepted().worse(&accepted()).is_empty());
-        let better = Accepted { exposed_s: 0.1, margin: Some(1), refuting: BTreeMap::new(), ..accepted() };
-        assert!(accepted().worse(&better).is_empty());
+    fn only_figures_that_got_worse_are_reported_as_regressions() {
+        assert!(sample_entry().worse(&sample_entry()).is_empty());
+        let better = Accepted { exposed_s: 0.1, margin: Some(1), refuting: BTreeMap::new(), ..sample_entry() };
+        assert!(sample_entry().worse(&better).is_empty());
         let worse = Accepted {
             refuted: true,
             refuting: BTreeMap::from([(0, 1), (1, 3)]),
@@ -260,9 +260,9 @@ mod tests {
             asked: String::new(),
             unfinished: false,
         };
-        let lines = accepted().worse(&worse);
+        let lines = sample_entry().worse(&worse);
         assert_eq!(lines.len(), 5, "{lines:?}");
-        let unfinished = Accepted { unfinished: true, ..accepted() };
+        let unfinished = Accepted { unfinished: true, ..sample_entry() };
         assert_eq!(unfinished.worse(&worse), ["verdict: not refuted within the time budget, now REFUTED"]);
         let refuted = Accepted { refuted: true, ..unfinished };
         assert!(refuted.worse(&worse).is_empty(), "it had not come to the rest");

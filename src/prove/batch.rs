@@ -8,7 +8,7 @@ use rayon::prelude::*;
 
 use super::alike::Part;
 use super::drawn::Drawn;
-use super::tally::{Batch, FaultKeys, Seen, Sum, Tally};
+use super::tally::{BatchResult, FaultKeys, Seen, Sum, Tally};
 use super::violations::Violations;
 use crate::sim::InternalError;
 
@@ -118,29 +118,29 @@ pub struct Work<'a> {
 }
 
 /// Runs batches of simulations on a thread pool, and handles the journal, progress reports and the time budget.
-pub(super) struct Crew<'a, 'w> {
+pub(super) struct BatchRunner<'a, 'w> {
     part: Option<Part>,
     work: &'a mut Work<'w>,
     pool: rayon::ThreadPool,
     /// The name and result of each completed batch, in order.
-    pub(super) batches: Vec<(String, Batch)>,
+    pub(super) batches: Vec<(String, BatchResult)>,
     /// Number of time budget checks so far. `over_after` is the first check at which the budget had run out.
     looks: u64,
     over_after: Option<u64>,
-    told: Mutex<Told>,
+    told: Mutex<ProgressState>,
 }
 
 /// The most recently reported stage and progress.
 #[derive(Debug, Default)]
-struct Told {
+struct ProgressState {
     what: String,
     done: u64,
     of: u64,
 }
 
-impl Told {
+impl ProgressState {
     /// Reports one more finished item. A batch can take minutes, so progress is also reported within it.
-    fn one_more(told: &Mutex<Told>, progress: &(dyn Fn(&str, u64, u64) + Sync)) {
+    fn report_item_done(told: &Mutex<ProgressState>, progress: &(dyn Fn(&str, u64, u64) + Sync)) {
         let mut told = told.lock().unwrap_or_else(PoisonError::into_inner);
         if told.done < told.of {
             told.done += 1;
@@ -151,22 +151,30 @@ impl Told {
 }
 
 /// The summary of one run, or the error that ended it.
-pub(super) type Ran = Result<Seen, Failed>;
+pub(super) type RunResult = Result<Seen, Failed>;
 
-impl<'a, 'w> Crew<'a, 'w> {
-    pub(super) fn new(work: &'a mut Work<'w>) -> Result<Crew<'a, 'w>, Failed> {
+impl<'a, 'w> BatchRunner<'a, 'w> {
+    pub(super) fn new(work: &'a mut Work<'w>) -> Result<BatchRunner<'a, 'w>, Failed> {
         let pool = rayon::ThreadPoolBuilder::new().num_threads(work.jobs).build();
         let pool = pool.map_err(|error| Failed::Threads(error.to_string()))?;
-        Ok(Crew { part: None, work, pool, batches: Vec::new(), looks: 0, over_after: None, told: Mutex::default() })
+        Ok(BatchRunner {
+            part: None,
+            work,
+            pool,
+            batches: Vec::new(),
+            looks: 0,
+            over_after: None,
+            told: Mutex::default(),
+        })
     }
 
     /// Restricts the runner to the batches of one shard, if `part` is given.
-    pub(super) fn of_part(self, part: Option<Part>) -> Crew<'a, 'w> {
-        Crew { part, ..self }
+    pub(super) fn with_shard(self, part: Option<Part>) -> BatchRunner<'a, 'w> {
+        BatchRunner { part, ..self }
     }
 
     /// Checks whether the time budget has run out, and counts the check. Once true, it stays true.
-    pub(super) fn is_over(&mut self) -> bool {
+    pub(super) fn check_time_budget(&mut self) -> bool {
         if self.over_after.is_none() && (self.work.over)() {
             self.over_after = Some(self.looks);
         }
@@ -176,7 +184,7 @@ impl<'a, 'w> Crew<'a, 'w> {
 
     /// The number of time budget checks that passed before the budget ran out. The sequence of checks is deterministic,
     /// so a verifier that stops at the same check gets the same result.
-    pub(super) const fn over_after(&self) -> Option<u64> {
+    pub(super) const fn checks_before_timeout(&self) -> Option<u64> {
         self.over_after
     }
 
@@ -185,52 +193,52 @@ impl<'a, 'w> Crew<'a, 'w> {
         self.work
     }
 
-    pub(super) fn threads(&self) -> usize {
+    pub(super) fn thread_count(&self) -> usize {
         self.pool.current_num_threads()
     }
 
     /// The cancellation flag for runs.
-    pub(super) fn stop(&self) -> &'w AtomicBool {
+    pub(super) fn stop_flag(&self) -> &'w AtomicBool {
         self.work.stop
     }
 
     /// The callback that returns whether the time budget has run out.
-    pub(super) fn over(&self) -> &'w (dyn Fn() -> bool + Sync) {
+    pub(super) fn timeout_callback(&self) -> &'w (dyn Fn() -> bool + Sync) {
         self.work.over
     }
 
-    /// Reports progress. If the total `of` is known, each item that `side_by_side` then finishes is reported too.
-    pub(super) fn tell(&self, what: &str, done: u64, of: u64) {
+    /// Reports progress. If the total `of` is known, each item that `map_parallel` then finishes is reported too.
+    pub(super) fn report_progress(&self, what: &str, done: u64, of: u64) {
         let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
         // Cross-checked injections run twice and are counted twice, but the reported count must never decrease.
         let done = if told.what == what && of > 0 { done.max(told.done) } else { done };
-        *told = Told { what: what.to_owned(), done, of };
+        *told = ProgressState { what: what.to_owned(), done, of };
         (self.work.progress)(what, done, of);
     }
 
     /// Applies `one` to all items in parallel, and returns the results in order.
-    pub(super) fn side_by_side<P: Sync, R: Send>(&self, pieces: &[P], one: impl Fn(&P) -> R + Sync) -> Vec<R> {
+    pub(super) fn map_parallel<P: Sync, R: Send>(&self, pieces: &[P], one: impl Fn(&P) -> R + Sync) -> Vec<R> {
         let (told, progress) = (&self.told, self.work.progress);
         let counted = |piece: &P| {
             let result = one(piece);
-            Told::one_more(told, progress);
+            ProgressState::report_item_done(told, progress);
             result
         };
         // Items can differ a hundredfold in duration, so hand them to threads one at a time.
         self.pool.install(|| pieces.par_iter().with_max_len(1).map(counted).collect())
     }
 
-    pub(super) fn known_run(&self, name: &str) -> Option<Drawn> {
+    pub(super) fn stored_run(&self, name: &str) -> Option<Drawn> {
         self.work.journal.known_run(name)
     }
 
-    pub(super) fn keep_run(&mut self, name: &str, run: &Drawn) -> Result<(), Failed> {
+    pub(super) fn store_run(&mut self, name: &str, run: &Drawn) -> Result<(), Failed> {
         self.work.journal.keep_run(name, run).map_err(Failed::Journal)
     }
 
     /// The error for a cancelled batch. If time ran out, records the check before that batch, so that a verifier stops
     /// there too.
-    fn stopped(&mut self) -> Failed {
+    fn cancellation_error(&mut self) -> Failed {
         if !(self.work.over)() {
             return Failed::Stopped;
         }
@@ -240,32 +248,32 @@ impl<'a, 'w> Crew<'a, 'w> {
 
     /// Returns `found`, or the cancellation error if the search was cancelled in the meantime.
     pub(super) fn unless_stopped<T>(&mut self, found: Result<T, Failed>) -> Result<T, Failed> {
-        if self.work.stop.load(Ordering::Relaxed) { Err(self.stopped()) } else { found }
+        if self.work.stop.load(Ordering::Relaxed) { Err(self.cancellation_error()) } else { found }
     }
 
     /// Whether an earlier check found the time budget exhausted. Does not count as a check.
-    pub(super) const fn is_late(&self) -> bool {
+    pub(super) const fn has_timed_out(&self) -> bool {
         self.over_after.is_some()
     }
 
     /// Returns a batch's result from the journal, or computes it with `run` and stores it. A batch of another shard
     /// counts as `runs` passing runs.
-    pub(super) fn batch(
+    pub(super) fn run_or_load_batch(
         &mut self,
         (name, runs): (&str, u64),
-        run: impl FnOnce(&Crew<'_, '_>) -> Result<Batch, Failed>,
-    ) -> Result<Batch, Failed> {
+        run: impl FnOnce(&BatchRunner<'_, '_>) -> Result<BatchResult, Failed>,
+    ) -> Result<BatchResult, Failed> {
         if self.work.stop.load(Ordering::Relaxed) {
-            return Err(self.stopped());
+            return Err(self.cancellation_error());
         }
-        if self.part.is_some_and(|part| !part.has(name)) {
-            return Ok(Batch { tally: Tally { runs, ..Tally::default() }, ..Batch::default() });
+        if self.part.is_some_and(|part| !part.contains_batch(name)) {
+            return Ok(BatchResult { tally: Tally { runs, ..Tally::default() }, ..BatchResult::default() });
         }
         let journal = &self.work.journal;
         let known = journal.known(name).and_then(|tally| {
             let violations = journal.known_violations(name);
             let violations = violations.or_else(|| (!tally.may_have_violations()).then(Violations::default))?;
-            Some(Batch { tally, violations })
+            Some(BatchResult { tally, violations })
         });
         let batch = match known {
             Some(batch) => batch,
@@ -292,7 +300,7 @@ impl<'a, 'w> Crew<'a, 'w> {
 }
 
 /// Maps the error for an exhausted time budget to `None`.
-pub(super) fn in_time<T>(found: Result<T, Failed>) -> Result<Option<T>, Failed> {
+pub(super) fn none_if_timed_out<T>(found: Result<T, Failed>) -> Result<Option<T>, Failed> {
     match found {
         Err(Failed::Over) => Ok(None),
         found => found.map(Some),
@@ -300,7 +308,7 @@ pub(super) fn in_time<T>(found: Result<T, Failed>) -> Result<Option<T>, Failed> 
 }
 
 /// Aggregates runs in order, or returns the first error among them.
-pub(super) fn added(runs: impl IntoIterator<Item = Ran>) -> Result<Batch, Failed> {
+pub(super) fn aggregate_runs(runs: impl IntoIterator<Item = RunResult>) -> Result<BatchResult, Failed> {
     let mut sum = Sum::default();
     for run in runs {
         sum.add(run?);
@@ -309,7 +317,7 @@ pub(super) fn added(runs: impl IntoIterator<Item = Ran>) -> Result<Batch, Failed
 }
 
 /// Calls `run`, and converts a panic or simulator error to a `Failed` with the seed and faults that reproduce it.
-pub(crate) fn caught<R>(
+pub(crate) fn catch_failure<R>(
     seed: u64,
     faults: impl Fn() -> Vec<FaultKeys>,
     run: impl FnOnce() -> Result<R, InternalError>,
@@ -322,11 +330,11 @@ pub(crate) fn caught<R>(
             let never_healthy = matches!(error, InternalError::NeverHealthy(_));
             Err(broken(error.to_string(), never_healthy))
         }
-        Err(panic) => Err(broken(said(&*panic), false)),
+        Err(panic) => Err(broken(panic_message(&*panic), false)),
     }
 }
 
-fn said(panic: &(dyn std::any::Any + Send)) -> String {
+fn panic_message(panic: &(dyn std::any::Any + Send)) -> String {
     let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
     text.unwrap_or("panic without a message").to_owned()
 }

@@ -13,7 +13,7 @@ use super::ask::{self, Ask};
 use super::batch::{Failed, Journal, Work};
 use super::report::Proof;
 use super::risk::StoredRisk;
-use super::search::{self, Course, Depth};
+use super::search::{self, AnalysisDepth, Course};
 use super::tally::Tally;
 use super::violations::Violations;
 use crate::scenario::{self, Own, Scenario};
@@ -62,14 +62,14 @@ pub struct CertifiedRisks {
 impl CertifiedRisks {
     /// Extracts the flaws and residual risks (avoidable and unavoidable harm from faults) that a proof found.
     pub fn of(proof: &Proof) -> CertifiedRisks {
-        let residual_risks = Some(StoredRisk::all(&proof.risks.residual_risks));
+        let residual_risks = Some(StoredRisk::from_risks(&proof.risks.residual_risks));
         CertifiedRisks { residual_risks, violations: Some(proof.violations.clone()) }
     }
 
     /// Describes how the recorded residual risks (unavoidable harm from faults) differ from those of the repeated
     /// proof. `None` if they match.
     pub fn disagreement(&self, again: &Proof) -> Option<String> {
-        let (stored, found) = (self.residual_risks.as_ref()?, StoredRisk::all(&again.risks.residual_risks));
+        let (stored, found) = (self.residual_risks.as_ref()?, StoredRisk::from_risks(&again.risks.residual_risks));
         let differing = found.iter().chain(stored).find(|risk| !stored.contains(risk) || !found.contains(risk))?;
         Some(format!("the certificate and its runs disagree about residual risk {}", differing.id))
     }
@@ -151,7 +151,7 @@ fn is_first(course: &u32) -> bool {
 pub struct Unusable(pub String);
 
 /// The verdict's name in JSON.
-const fn name(verdict: Verdict) -> &'static str {
+const fn verdict_name(verdict: Verdict) -> &'static str {
     match verdict {
         Verdict::Holds => "holds",
         Verdict::Refuted => "refuted",
@@ -160,7 +160,7 @@ const fn name(verdict: Verdict) -> &'static str {
 }
 
 /// The names of all custom invariants, strategies and fault kinds.
-fn names_of(own: &Own) -> Vec<String> {
+fn extension_names(own: &Own) -> Vec<String> {
     own.laws().iter().map(|law| law.name().to_owned()).chain(own.names().map(str::to_owned)).collect()
 }
 
@@ -185,16 +185,16 @@ pub fn certificate(plan: &Scenario, ask: &Ask, proof: &Proof) -> Certificate {
             fail_fast: proof.scope.fail_fast,
             course: Course::NEWEST as u32,
             faults_per_hour: ask.faults_per_hour,
-            own: names_of(&plan.own),
+            own: extension_names(&plan.own),
         },
-        verdict: name(proof.verdict).to_owned(),
+        verdict: verdict_name(proof.verdict).to_owned(),
         digest: proof.digest.clone(),
         over_after: proof.over_after,
         batches: proof.batches.clone(),
     }
 }
 
-fn other(what: &str, own: &str, theirs: &str) -> Unusable {
+fn version_mismatch(what: &str, own: &str, theirs: &str) -> Unusable {
     Unusable(format!("the proof certificate has {what} {theirs}, but this build of rollproof has {own}"))
 }
 
@@ -213,7 +213,7 @@ impl Certificate {
     /// If this build cannot verify the certificate.
     pub fn question_with(&self, own: &Own) -> Result<(Scenario, Ask), Unusable> {
         if self.model_version != MODEL_VERSION {
-            return Err(other("model version", MODEL_VERSION, &self.model_version));
+            return Err(version_mismatch("model version", MODEL_VERSION, &self.model_version));
         }
         self.question_anew(own)
     }
@@ -232,12 +232,12 @@ impl Certificate {
     pub fn question_anew(&self, own: &Own) -> Result<(Scenario, Ask), Unusable> {
         let samplers: String = crate::engine::fingerprint().iter().map(|byte| format!("{byte:02x}")).collect();
         if self.schema != SCHEMA {
-            return Err(other("schema version", &SCHEMA.to_string(), &self.schema.to_string()));
+            return Err(version_mismatch("schema version", &SCHEMA.to_string(), &self.schema.to_string()));
         }
         if self.samplers != samplers {
-            return Err(other("random sampler fingerprint", &samplers, &self.samplers));
+            return Err(version_mismatch("random sampler fingerprint", &samplers, &self.samplers));
         }
-        let known = names_of(own);
+        let known = extension_names(own);
         if let Some(unknown) = self.asked.own.iter().find(|name| !known.contains(name)) {
             return Err(Unusable(format!(
                 "the proof certificate uses the custom extension `{unknown}`; verify it with the program that \
@@ -259,7 +259,7 @@ impl Certificate {
             statics: asked.statics,
             faults_per_hour: asked.faults_per_hour,
         };
-        match ask.mistake().or_else(|| self.batches.iter().find_map(|(name, tally)| unsound(name, tally))) {
+        match ask.mistake().or_else(|| self.batches.iter().find_map(|(name, tally)| impossible_counts(name, tally))) {
             Some(mistake) => Err(Unusable(mistake)),
             None => Ok((plan, ask)),
         }
@@ -268,13 +268,13 @@ impl Certificate {
     /// The search options with which to repeat the proof.
     pub fn manner(&self) -> Manner {
         let reach = if self.asked.every_placement { Reach::Every } else { Reach::Classes };
-        Manner { reach, fail_fast: self.asked.fail_fast || self.seeks_its_refutation(), part: None }
+        Manner { reach, fail_fast: self.asked.fail_fast || self.must_rerun_until_refuted(), part: None }
     }
 
     /// Whether an older model refuted the plan and then ran out of time. The current model may need more batches, so
     /// the repeated proof runs without that time limit until it refutes the plan too.
-    fn seeks_its_refutation(&self) -> bool {
-        self.is_of_older_model() && self.over_after.is_some() && self.verdict == name(Verdict::Refuted)
+    fn must_rerun_until_refuted(&self) -> bool {
+        self.is_of_older_model() && self.over_after.is_some() && self.verdict == verdict_name(Verdict::Refuted)
     }
 
     /// Repeats the proof with the certificate's search options.
@@ -282,12 +282,12 @@ impl Certificate {
     /// # Errors
     /// If a run cannot be completed.
     pub fn prove_again(&self, plan: &Scenario, ask: &Ask, work: &mut Work<'_>) -> Result<Proof, Failed> {
-        search::prove_to(plan, ask, self.manner(), Depth::Counterexample, work)
+        search::prove_to_depth(plan, ask, self.manner(), AnalysisDepth::Counterexample, work)
     }
 
     /// Whether the time budget had run out at check number `look`, counted from 0.
     pub fn was_over(&self, look: u64) -> bool {
-        self.over_after.is_some_and(|after| look >= after) && !self.seeks_its_refutation()
+        self.over_after.is_some_and(|after| look >= after) && !self.must_rerun_until_refuted()
     }
 
     /// Describes a mismatch between the recorded hash and the embedded scenario, if there is one. Simulates nothing.
@@ -309,9 +309,9 @@ impl Certificate {
 
     /// Describes how the current model's verdict differs from that of an older model's certificate, if it does.
     pub fn correction(&self, anew: &Proof) -> Option<String> {
-        let corrected = self.verdict != name(anew.verdict);
+        let corrected = self.verdict != verdict_name(anew.verdict);
         corrected.then(|| {
-            let own = name(anew.verdict);
+            let own = verdict_name(anew.verdict);
             format!(
                 "the certificate's verdict is `{}`, but model version {} gives `{own}`",
                 self.verdict, anew.model_version
@@ -321,11 +321,11 @@ impl Certificate {
 
     /// Describes the first difference between the certificate and the repeated proof, if there is one.
     pub fn disagreement(&self, again: &Proof) -> Option<String> {
-        if self.verdict != name(again.verdict) {
+        if self.verdict != verdict_name(again.verdict) {
             return Some(format!(
                 "the certificate's verdict is `{}`, but its batches of runs give `{}`",
                 self.verdict,
-                name(again.verdict)
+                verdict_name(again.verdict)
             ));
         }
         if self.digest != again.digest {
@@ -351,7 +351,7 @@ impl Certificate {
 }
 
 /// Describes a batch that records more failing and undecided runs than it has runs.
-fn unsound(name: &str, tally: &Tally) -> Option<String> {
+fn impossible_counts(name: &str, tally: &Tally) -> Option<String> {
     let most = tally.refuted.saturating_add(tally.undecided);
     (most > tally.runs)
         .then(|| format!("batch {name} of the proof certificate records more results than its {} runs", tally.runs))
@@ -384,14 +384,14 @@ impl<'c> Verifier<'c> {
         Verifier { violations: risks.violations.as_ref(), ..self }
     }
 
-    fn place(&self, batch: &str) -> Option<usize> {
+    fn batch_index(&self, batch: &str) -> Option<usize> {
         self.certificate.batches.iter().position(|(name, _)| name == batch)
     }
 }
 
 impl Journal for Verifier<'_> {
     fn known(&self, batch: &str) -> Option<Tally> {
-        let place = self.place(batch)?;
+        let place = self.batch_index(batch)?;
         (!place.is_multiple_of(self.every)).then(|| self.certificate.batches[place].1.clone())
     }
 
@@ -409,7 +409,8 @@ impl Journal for Verifier<'_> {
     fn keep(&mut self, batch: &str, tally: &Tally) -> Result<(), String> {
         self.again += 1;
         self.runs += tally.runs;
-        let same = self.place(batch).is_some_and(|place| self.certificate.batches[place].1.has_same_results(tally));
+        let same =
+            self.batch_index(batch).is_some_and(|place| self.certificate.batches[place].1.has_same_results(tally));
         if !same {
             self.differing.push(batch.to_owned());
         }

@@ -5,7 +5,7 @@
 
 use serde::Serialize;
 
-use super::remedies::{Cause, Survey};
+use super::remedies::{Cause, ScenarioIndex};
 use crate::observe::laws::{self, Completion};
 use crate::scenario::Scenario;
 use crate::strategy::typed_drain;
@@ -31,7 +31,7 @@ pub struct Rule {
     pub name: &'static str,
     /// The problem that the rule looks for.
     pub about: &'static str,
-    look: fn(&Survey<'_>) -> Found,
+    look: fn(&ScenarioIndex<'_>) -> RuleMatches,
 }
 
 /// The name of the rule that reports a scenario without client traffic.
@@ -39,84 +39,92 @@ pub const NO_CLIENTS: &str = "no-clients";
 
 /// All rules.
 pub static CATALOG: &[Rule] = &[
-    Rule { name: NO_CLIENTS, about: "The scenario has workloads but no client traffic.", look: no_clients },
+    Rule { name: NO_CLIENTS, about: "The scenario has workloads but no client traffic.", look: check_no_clients },
     Rule {
         name: "no-pre-stop",
         about: "A workload that stops listening on SIGTERM has no preStop hook.",
-        look: no_pre_stop,
+        look: check_no_pre_stop,
     },
     Rule {
         name: "pre-stop-fills-grace",
         about: "A preStop hook uses up the whole termination grace period.",
-        look: pre_stop,
+        look: check_pre_stop_fills_grace,
     },
     Rule {
         name: "ignores-sigterm",
         about: "A workload ignores SIGTERM, so the kubelet kills it with SIGKILL.",
-        look: ignores_sigterm,
+        look: check_ignores_sigterm,
     },
     Rule {
         name: "single-replica",
         about: "A workload that receives traffic has only one replica.",
-        look: single_replica,
+        look: check_single_replica,
     },
-    Rule { name: "no-budget", about: "A workload with several replicas has no PodDisruptionBudget.", look: no_budget },
+    Rule {
+        name: "no-budget",
+        about: "A workload with several replicas has no PodDisruptionBudget.",
+        look: check_no_pdb,
+    },
     Rule {
         name: "budget-allows-nothing",
         about: "A PodDisruptionBudget blocks every eviction.",
-        look: budget_allows_nothing,
+        look: check_pdb_allows_nothing,
     },
     Rule {
         name: "budget-allows-all",
         about: "A PodDisruptionBudget allows all of its pods to be evicted at once.",
-        look: budget_allows_all,
+        look: check_pdb_allows_all,
     },
     Rule {
         name: "drain-refuses-pods",
         about: "`kubectl drain` lacks a flag that it needs to evict a workload's pods.",
-        look: drain_refuses,
+        look: check_drain_refuses_pods,
     },
     Rule {
         name: "no-controller",
         about: "A workload consists of bare pods, which no controller recreates.",
-        look: no_controller,
+        look: check_bare_pods,
     },
     Rule {
         name: "volume-on-one-node",
         about: "A workload uses a local volume on a node that the upgrade replaces or drains.",
-        look: volume_on_one_node,
+        look: check_local_volume,
     },
-    Rule { name: "all-on-one-node", about: "All pods of a workload run on the same node.", look: together },
+    Rule {
+        name: "all-on-one-node",
+        about: "All pods of a workload run on the same node.",
+        look: check_all_on_one_node,
+    },
     Rule {
         name: "ready-before-warm",
         about: "A workload's pods become Ready before they can serve traffic.",
-        look: ready_before_warm,
+        look: check_ready_before_warm,
     },
     Rule {
         name: "one-node-less",
         about: "A node pool lacks the capacity to run its pods while one node is drained.",
-        look: one_node_less,
+        look: check_drain_capacity,
     },
     Rule {
         name: "host-of-another-age",
         about: "The upgrade reaches a Kubernetes version that has new requirements for nodes.",
-        look: hosts,
+        look: check_node_requirements,
     },
     Rule {
         name: "no-spare-voter",
         about: "etcd tolerates no further failure while a control-plane node is replaced.",
-        look: no_spare_voter,
+        look: check_etcd_tolerance,
     },
     Rule {
         name: "tcp-check-and-shutdown-delay",
         about: "A TCP health check does not detect that an API server is shutting down.",
-        look: tcp_check,
+        look: check_tcp_health_check,
     },
 ];
 
 /// The findings of all rules, in the order of [`CATALOG`].
 pub fn all(plan: &Scenario) -> Vec<Finding> {
-    let survey = Survey::new(plan);
+    let survey = ScenarioIndex::new(plan);
     let found = |rule: &Rule| {
         let name = rule.name;
         (rule.look)(&survey).into_iter().map(move |(message, help)| Finding { rule: name, message, help })
@@ -125,28 +133,34 @@ pub fn all(plan: &Scenario) -> Vec<Finding> {
 }
 
 /// The workloads that receive requests.
-fn served<'p>(survey: &Survey<'p>) -> impl Iterator<Item = (AppId, &'p AppSpec)> {
+fn workloads_with_clients<'p>(survey: &ScenarioIndex<'p>) -> impl Iterator<Item = (AppId, &'p AppSpec)> {
     survey.plan.spec.apps.entries().filter(|(id, _)| survey.has_clients(*id))
 }
 
 /// The message and the fix for each place where a rule finds something.
-type Found = Vec<(String, String)>;
+type RuleMatches = Vec<(String, String)>;
 
-fn look(message: String, help: &str) -> (String, String) {
+fn with_help(message: String, help: &str) -> (String, String) {
     (message, help.to_owned())
 }
 
 /// A message about a workload, with the fix that `run` would suggest for this cause.
-fn with_fix(survey: &Survey<'_>, app: AppId, cause: Cause, message: String) -> (String, String) {
+fn with_fix(survey: &ScenarioIndex<'_>, app: AppId, cause: Cause, message: String) -> (String, String) {
     (message, format!("fix: {}", survey.remedy(Some(app), &[cause]).summary()))
 }
 
 /// Applies a rule to each workload with clients.
-fn of_served(survey: &Survey<'_>, cause: Cause, message: impl Fn(AppId, &AppSpec) -> Option<String>) -> Found {
-    served(survey).filter_map(|(id, app)| Some(with_fix(survey, id, cause, message(id, app)?))).collect()
+fn check_served_workloads(
+    survey: &ScenarioIndex<'_>,
+    cause: Cause,
+    message: impl Fn(AppId, &AppSpec) -> Option<String>,
+) -> RuleMatches {
+    workloads_with_clients(survey)
+        .filter_map(|(id, app)| Some(with_fix(survey, id, cause, message(id, app)?)))
+        .collect()
 }
 
-fn no_clients(survey: &Survey<'_>) -> Found {
+fn check_no_clients(survey: &ScenarioIndex<'_>) -> RuleMatches {
     let plan = survey.plan;
     let served = plan.spec.apps.iter().find(|app| app.replicas > 0).filter(|_| plan.spec.groups.is_empty());
     let message = "the scenario defines no client traffic, so request loss is not tested".to_owned();
@@ -158,17 +172,17 @@ fn no_clients(survey: &Survey<'_>) -> Found {
 
 /// Reports the new node requirements of the Kubernetes versions that the upgrade reaches. Skipped for a managed control
 /// plane, whose provider also supplies the node images.
-fn hosts(survey: &Survey<'_>) -> Found {
+fn check_node_requirements(survey: &ScenarioIndex<'_>) -> RuleMatches {
     let plan = survey.plan;
     let plane = &plan.spec.control_plane;
     let crossed =
         OF_HOSTS.iter().filter(|need| !plane.from.at_least(1, need.minor) && plane.to.at_least(1, need.minor));
-    let found = |need: &Need| look(format!("starting with Kubernetes 1.{}, {}", need.minor, need.what), need.help);
+    let found = |need: &Need| with_help(format!("starting with Kubernetes 1.{}, {}", need.minor, need.what), need.help);
     crossed.filter(|_| !plane.managed).map(found).collect()
 }
 
-fn no_pre_stop(survey: &Survey<'_>) -> Found {
-    of_served(survey, Cause::NoPreStop, |_, app| {
+fn check_no_pre_stop(survey: &ScenarioIndex<'_>) -> RuleMatches {
+    check_served_workloads(survey, Cause::NoPreStop, |_, app| {
         (app.pre_stop.is_zero() && app.on_sigterm != OnSigterm::Ignore).then(|| {
             format!(
                 "workload `{}` has no preStop hook, so a terminating pod stops listening while kube-proxy still \
@@ -179,8 +193,8 @@ fn no_pre_stop(survey: &Survey<'_>) -> Found {
     })
 }
 
-fn pre_stop(survey: &Survey<'_>) -> Found {
-    of_served(survey, Cause::HookFillsGrace, |_, app| {
+fn check_pre_stop_fills_grace(survey: &ScenarioIndex<'_>) -> RuleMatches {
+    check_served_workloads(survey, Cause::HookFillsGrace, |_, app| {
         (!app.pre_stop.is_zero() && app.pre_stop >= app.grace).then(|| {
             format!(
                 "workload `{}` has a preStop hook ({}) that uses up its termination grace period ({}), so its pods \
@@ -191,16 +205,16 @@ fn pre_stop(survey: &Survey<'_>) -> Found {
     })
 }
 
-fn ignores_sigterm(survey: &Survey<'_>) -> Found {
-    of_served(survey, Cause::IgnoresSigterm, |_, app| {
+fn check_ignores_sigterm(survey: &ScenarioIndex<'_>) -> RuleMatches {
+    check_served_workloads(survey, Cause::IgnoresSigterm, |_, app| {
         (app.on_sigterm == OnSigterm::Ignore).then(|| {
             format!("workload `{}` ignores SIGTERM, so its pods are killed with SIGKILL after {}", app.name, app.grace)
         })
     })
 }
 
-fn single_replica(survey: &Survey<'_>) -> Found {
-    of_served(survey, Cause::SingleReplica, |_, AppSpec { name, replicas, kind, .. }| {
+fn check_single_replica(survey: &ScenarioIndex<'_>) -> RuleMatches {
+    check_served_workloads(survey, Cause::SingleReplica, |_, AppSpec { name, replicas, kind, .. }| {
         (*replicas == 1).then(|| match kind {
             WorkloadKind::DaemonSet { .. } => {
                 format!("DaemonSet `{name}` runs on only one node, so it is unavailable while that node is upgraded")
@@ -212,10 +226,10 @@ fn single_replica(survey: &Survey<'_>) -> Found {
     })
 }
 
-fn no_budget(survey: &Survey<'_>) -> Found {
-    of_served(survey, Cause::NoPdb, |id, app| {
+fn check_no_pdb(survey: &ScenarioIndex<'_>) -> RuleMatches {
+    check_served_workloads(survey, Cause::NoPdb, |id, app| {
         // Drains skip DaemonSet pods.
-        (app.replicas > 1 && !app.is_daemon() && survey.budgets(id).is_empty()).then(|| {
+        (app.replicas > 1 && !app.is_daemon() && survey.pdbs(id).is_empty()).then(|| {
             format!(
                 "workload `{}` has no PodDisruptionBudget, so node drains can evict all of its pods at once",
                 app.name
@@ -226,7 +240,7 @@ fn no_budget(survey: &Survey<'_>) -> Found {
 
 /// Applies a rule to each PodDisruptionBudget that can affect a drain. `applies` gets its allowed evictions and pod
 /// count.
-fn of_budgets(survey: &Survey<'_>, cause: Cause, applies: fn(u32, u32) -> bool, problem: &str) -> Found {
+fn check_pdbs(survey: &ScenarioIndex<'_>, cause: Cause, applies: fn(u32, u32) -> bool, problem: &str) -> RuleMatches {
     let spec = &survey.plan.spec;
     let found = |budget: &BudgetSpec| {
         let evicted = *budget.apps.iter().find(|app| !spec.apps[**app].is_daemon())?;
@@ -237,20 +251,20 @@ fn of_budgets(survey: &Survey<'_>, cause: Cause, applies: fn(u32, u32) -> bool, 
     spec.budgets.iter().filter_map(found).collect()
 }
 
-fn budget_allows_nothing(survey: &Survey<'_>) -> Found {
+fn check_pdb_allows_nothing(survey: &ScenarioIndex<'_>) -> RuleMatches {
     let objective = &survey.plan.objective;
     let must = objective.completion == Completion::MustComplete && objective.laws.contains(&laws::COMPLETION);
     let conflict = if must { ", but the objective requires the upgrade to complete" } else { "" };
     let problem = format!("blocks every eviction even when all pods are healthy{conflict}");
-    of_budgets(survey, Cause::PdbAllowsNone, |allowed, pods| allowed == 0 && pods > 0, &problem)
+    check_pdbs(survey, Cause::PdbAllowsNone, |allowed, pods| allowed == 0 && pods > 0, &problem)
 }
 
-fn budget_allows_all(survey: &Survey<'_>) -> Found {
+fn check_pdb_allows_all(survey: &ScenarioIndex<'_>) -> RuleMatches {
     let problem = "allows all of its pods to be evicted at once";
-    of_budgets(survey, Cause::NoPdb, |allowed, pods| allowed >= pods && pods > 1, problem)
+    check_pdbs(survey, Cause::NoPdb, |allowed, pods| allowed >= pods && pods > 1, problem)
 }
 
-fn drain_refuses(survey: &Survey<'_>) -> Found {
+fn check_drain_refuses_pods(survey: &ScenarioIndex<'_>) -> RuleMatches {
     let Some(drain) = typed_drain(&survey.plan.strategy.values) else { return Vec::new() };
     let refused = |(id, app): (AppId, &AppSpec)| {
         let (why, cause) = if app.local_data && !drain.delete_emptydir_data {
@@ -267,7 +281,7 @@ fn drain_refuses(survey: &Survey<'_>) -> Found {
     evicted.filter_map(refused).collect()
 }
 
-fn no_controller(survey: &Survey<'_>) -> Found {
+fn check_bare_pods(survey: &ScenarioIndex<'_>) -> RuleMatches {
     // If the drain refuses to evict the pods, another rule reports those pods.
     let is_evicted = typed_drain(&survey.plan.strategy.values).is_none_or(|drain| drain.force);
     let bare = survey.plan.spec.apps.entries().filter(|(_, app)| app.keeper == Keeper::Nobody && is_evicted);
@@ -277,7 +291,7 @@ fn no_controller(survey: &Survey<'_>) -> Found {
     bare.map(|(id, app)| with_fix(survey, id, Cause::NotRecreated, message(app))).collect()
 }
 
-fn volume_on_one_node(survey: &Survey<'_>) -> Found {
+fn check_local_volume(survey: &ScenarioIndex<'_>) -> RuleMatches {
     let plan = survey.plan;
     let bound = plan.spec.apps.entries().filter(|(_, app)| app.volume.is_some_and(|volume| volume.on_node));
     let (strategy, is_replaced) = (plan.strategy.name(), plan.strategy.entry.replaces_machines());
@@ -296,15 +310,15 @@ fn volume_on_one_node(survey: &Survey<'_>) -> Found {
     bound.filter_map(|(id, app)| Some(with_fix(survey, id, Cause::LocalVolume, message(app)?))).collect()
 }
 
-fn together(survey: &Survey<'_>) -> Found {
-    of_served(survey, Cause::SameNode, |_, AppSpec { name, replicas, spread, .. }| {
+fn check_all_on_one_node(survey: &ScenarioIndex<'_>) -> RuleMatches {
+    check_served_workloads(survey, Cause::SameNode, |_, AppSpec { name, replicas, spread, .. }| {
         (*spread == Spread::Together && *replicas > 1).then(|| {
             format!("all {replicas} pods of workload `{name}` run on the same node, so one drain affects them all")
         })
     })
 }
 
-fn ready_before_warm(survey: &Survey<'_>) -> Found {
+fn check_ready_before_warm(survey: &ScenarioIndex<'_>) -> RuleMatches {
     let found = |(id, app): (AppId, &AppSpec)| {
         let (name, warm_up) = (&app.name, app.warm_up);
         let (cause, message) = match app.readiness {
@@ -322,10 +336,10 @@ fn ready_before_warm(survey: &Survey<'_>) -> Found {
         };
         Some(with_fix(survey, id, cause, message))
     };
-    served(survey).filter_map(found).collect()
+    workloads_with_clients(survey).filter_map(found).collect()
 }
 
-fn one_node_less(survey: &Survey<'_>) -> Found {
+fn check_drain_capacity(survey: &ScenarioIndex<'_>) -> RuleMatches {
     let plan = survey.plan;
     let spec = &plan.spec;
     let tight = |(id, pool): (crate::world::ids::PoolId, &crate::world::spec::PoolSpec)| {
@@ -352,13 +366,13 @@ fn one_node_less(survey: &Survey<'_>) -> Found {
             pool.name, left
         );
         full.then(|| {
-            look(message, "add a node to the pool, or use a strategy that adds a surge node before each drain")
+            with_help(message, "add a node to the pool, or use a strategy that adds a surge node before each drain")
         })
     };
     spec.pools.entries().filter_map(tight).collect()
 }
 
-fn no_spare_voter(survey: &Survey<'_>) -> Found {
+fn check_etcd_tolerance(survey: &ScenarioIndex<'_>) -> RuleMatches {
     let plan = survey.plan;
     let voters = plan.spec.control_plane.replicas;
     if plan.spec.control_plane.managed || voters == 0 || (voters - 1) / 2 >= 2 {
@@ -376,10 +390,10 @@ fn no_spare_voter(survey: &Survey<'_>) -> Found {
              breaks quorum"
         ),
     };
-    vec![look(message, "use five control-plane nodes, so that etcd tolerates one failure during the upgrade")]
+    vec![with_help(message, "use five control-plane nodes, so that etcd tolerates one failure during the upgrade")]
 }
 
-fn tcp_check(survey: &Survey<'_>) -> Found {
+fn check_tcp_health_check(survey: &ScenarioIndex<'_>) -> RuleMatches {
     let plan = survey.plan;
     let plane = &plan.spec.control_plane;
     if plane.load_balancer.check != HealthCheck::Tcp || plane.api_server.shutdown_delay.is_zero() {
@@ -390,5 +404,5 @@ fn tcp_check(survey: &Survey<'_>) -> Found {
          shutdown delay ({})",
         plane.api_server.shutdown_delay
     );
-    vec![look(message, "make the API load balancer check /readyz: load_balancer = { check = \"readyz\" }")]
+    vec![with_help(message, "make the API load balancer check /readyz: load_balancer = { check = \"readyz\" }")]
 }

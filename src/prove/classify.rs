@@ -10,11 +10,11 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
 
-use super::control::{ControlRuns, Injected, Sample, Trial, Worst};
+use super::control::{ControlRuns, ControlSample, ControlSpec, InjectedFault, WorstHarm};
 use super::cost::{Cost, with_tolerance};
-use super::drawn::nanos;
-use super::unavoidable::{self, Replay};
-use super::violations::{Class, Example, Measure, Violation};
+use super::drawn::to_nanos;
+use super::unavoidable::{self, HandoverReplay};
+use super::violations::{Measure, ViolatingRun, Violation, ViolationClass};
 use crate::base::{ColdSort, Span};
 use crate::config::{Value, ValueKind};
 use crate::fault::Target;
@@ -27,7 +27,7 @@ use crate::world::ids::AppId;
 
 /// How many of the most harmful control runs (same faults, no upgrade) are repeated, in rotation, with the upgrade's
 /// unavoidable events.
-const REPLAY_BASES: usize = 3;
+const MAX_REPLAYED_CONTROLS: usize = 3;
 
 /// Whether the scenario sets its own limit on the time at risk for this number of faults.
 pub(super) fn limits_time_at_risk(plan: &Scenario, faults: u32) -> bool {
@@ -53,7 +53,7 @@ pub(super) struct Classifier {
 
 /// The result of classifying one run.
 #[derive(Debug, Default)]
-pub(super) struct Classified {
+pub(super) struct Classification {
     /// The harm that the same faults do without an upgrade, if that had to be measured.
     pub(super) ordinary: Option<Cost>,
     /// The run's flaws (avoidable harm from faults) or, if it has none, its worst residual risk (unavoidable harm).
@@ -62,7 +62,7 @@ pub(super) struct Classified {
 
 /// One way in which a run is worse than the same faults without an upgrade.
 #[derive(Clone, Debug, PartialEq)]
-struct Excess {
+struct ExcessHarm {
     law: String,
     /// The harmed workload, or `None` for the cluster as a whole.
     app: Option<AppId>,
@@ -70,12 +70,12 @@ struct Excess {
     observed: Span,
 }
 
-impl Excess {
+impl ExcessHarm {
     /// The worst value of this excess's measure in the control runs (same faults, no upgrade).
-    fn among(&self, controls: &Worst) -> Span {
+    fn control_value(&self, controls: &WorstHarm) -> Span {
         match (self.measure, self.app) {
-            (Measure::TotalOutage, Some(app)) => controls.of(app).outage,
-            (Measure::TimeAtRisk, Some(app)) => controls.of(app).at_risk,
+            (Measure::TotalOutage, Some(app)) => controls.of_workload(app).outage,
+            (Measure::TimeAtRisk, Some(app)) => controls.of_workload(app).at_risk,
             (Measure::TimeAtRisk, None) => Span::nanos(controls.cost.exposed),
             (Measure::TotalOutage, None) | (Measure::Invariant, _) => Span::ZERO,
         }
@@ -84,18 +84,18 @@ impl Excess {
 
 /// The run being classified, with its injected faults.
 #[derive(Clone, Copy)]
-struct Run<'r> {
+struct RunUnderTest<'r> {
     outcome: &'r Outcome,
-    faults: &'r [Injected<'r>],
+    faults: &'r [InjectedFault<'r>],
     stop: &'r AtomicBool,
 }
 
 /// The worst harm in the control runs (same faults, no upgrade) of one run.
-struct Comparison {
-    ordinary: Worst,
+struct ControlComparison {
+    ordinary: WorstHarm,
     /// The worst harm without an upgrade, including the runs that replay the failovers and reconnections in
     /// `handovers`.
-    replayed: Worst,
+    replayed: WorstHarm,
     handovers: Vec<Handover>,
 }
 
@@ -114,7 +114,7 @@ impl Classifier {
     }
 
     /// A classifier with the same rules for a minimized scenario.
-    pub(super) fn for_smaller(&self, plan: &Scenario) -> Classifier {
+    pub(super) fn for_minimized(&self, plan: &Scenario) -> Classifier {
         let (objective, explicit) = (self.objective.clone(), self.explicit.clone());
         Classifier {
             controls: ControlRuns::new(plan),
@@ -130,41 +130,46 @@ impl Classifier {
     pub(super) fn classify(
         &self,
         outcome: &mut Outcome,
-        faults: &[Injected<'_>],
+        faults: &[InjectedFault<'_>],
         stop: &AtomicBool,
-    ) -> Result<Classified, InternalError> {
+    ) -> Result<Classification, InternalError> {
         if outcome.verdict != Verdict::Refuted || faults.is_empty() {
-            return Ok(Classified::default());
+            return Ok(Classification::default());
         }
-        let run = Run { outcome, faults, stop };
+        let run = RunUnderTest { outcome, faults, stop };
         if !outcome.reasons.iter().any(|reason| self.is_excusable(&reason.law)) {
-            let flaws = self.excesses(outcome, &Worst::default());
-            return Ok(Classified { ordinary: None, violations: self.violations(run, Class::Flaw, &flaws, None) });
+            let flaws = self.excess_harm(outcome, &WorstHarm::default());
+            return Ok(Classification {
+                ordinary: None,
+                violations: self.violations(run, ViolationClass::Flaw, &flaws, None),
+            });
         }
-        let sample = self.controls.ordinary(faults, stop)?;
-        let mut classified = Classified { ordinary: Some(sample.worst.cost.clone()), violations: Vec::new() };
+        let sample = self.controls.standard_sample(faults, stop)?;
+        let mut classified = Classification { ordinary: Some(sample.worst.cost.clone()), violations: Vec::new() };
         let mut refuting = Vec::new();
-        if !self.excesses(outcome, &sample.worst).is_empty() {
-            let compared = self.compare(run, &sample)?;
+        if !self.excess_harm(outcome, &sample.worst).is_empty() {
+            let compared = self.compare_with_controls(run, &sample)?;
             let (beyond, mut flaws) =
-                (self.excesses(outcome, &compared.ordinary), self.excesses(outcome, &compared.replayed));
-            let is_providers = self.is_providers(faults, &flaws);
+                (self.excess_harm(outcome, &compared.ordinary), self.excess_harm(outcome, &compared.replayed));
+            let is_providers = self.is_provider_risk(faults, &flaws);
             if is_providers {
                 flaws.clear();
             }
             classified.violations = match (flaws.is_empty(), is_providers) {
-                (false, _) => self.violations(run, Class::Flaw, &flaws, Some(&compared)),
-                (true, false) => self.violations(run, Class::Unavoidable, &beyond, Some(&compared)),
-                (true, true) => self.violations(run, Class::Provider, &beyond, Some(&compared)),
+                (false, _) => self.violations(run, ViolationClass::Flaw, &flaws, Some(&compared)),
+                (true, false) => self.violations(run, ViolationClass::Unavoidable, &beyond, Some(&compared)),
+                (true, true) => self.violations(run, ViolationClass::Provider, &beyond, Some(&compared)),
             };
             refuting = if self.strict && flaws.is_empty() { beyond } else { flaws };
         }
         let refutes = |law: &str| !self.is_excusable(law) || refuting.iter().any(|excess| excess.law == law);
         outcome.reasons.retain(|reason| refutes(&reason.law));
         let harms = classified.violations.iter().map(|violation| &violation.example);
-        if let Some(worst) = harms.filter(|example| example.measure != Measure::Invariant).max_by_key(|it| it.rank()) {
+        if let Some(worst) =
+            harms.filter(|example| example.measure != Measure::Invariant).max_by_key(|it| it.severity_key())
+        {
             let exposure = outcome.reasons.iter_mut().filter(|reason| reason.law == laws::NO_EXPOSURE);
-            exposure.for_each(|reason| reason.message = worst.harm());
+            exposure.for_each(|reason| reason.message = worst.describe_harm());
         }
         outcome.verdict = match outcome.reasons.first() {
             None => Verdict::Holds,
@@ -178,7 +183,7 @@ impl Classifier {
     pub(super) fn replay_objective(&self, ordinary: &Cost, at_risk: Option<Span>) -> Objective {
         let mut objective = self.objective.clone();
         if self.is_excusable(laws::NO_EXPOSURE) {
-            let limit = |allowed: Span| ordinary.ordinary().map(|most| allowed + Span::nanos(most));
+            let limit = |allowed: Span| ordinary.tolerated_time_at_risk().map(|most| allowed + Span::nanos(most));
             let limit = objective.max_exposed.and_then(limit);
             // No objective key limits a single workload, so harm to one workload is replayed against the fault-free
             // limit.
@@ -197,7 +202,7 @@ impl Classifier {
 
     /// Whether the only excess harm is requests at risk after faults in a managed control plane that the input does not
     /// describe.
-    fn is_providers(&self, faults: &[Injected<'_>], flaws: &[Excess]) -> bool {
+    fn is_provider_risk(&self, faults: &[InjectedFault<'_>], flaws: &[ExcessHarm]) -> bool {
         self.assumed_control_plane
             && !flaws.is_empty()
             && faults.iter().all(|(fault, _)| matches!(fault.target, Target::Master(_)))
@@ -205,13 +210,13 @@ impl Classifier {
     }
 
     /// The ways in which `outcome` is worse than `controls`, the runs with the same faults but no upgrade.
-    fn excesses(&self, outcome: &Outcome, controls: &Worst) -> Vec<Excess> {
-        let mut all: Vec<Excess> = Vec::new();
+    fn excess_harm(&self, outcome: &Outcome, controls: &WorstHarm) -> Vec<ExcessHarm> {
+        let mut all: Vec<ExcessHarm> = Vec::new();
         for law in outcome.reasons.iter().map(|reason| &reason.law).filter(|law| *law != LIMIT) {
-            let excess = |app, measure, observed| Excess { law: law.clone(), app, measure, observed };
-            let at_risk = Span::nanos(nanos(outcome.requests.exposed_s));
+            let excess = |app, measure, observed| ExcessHarm { law: law.clone(), app, measure, observed };
+            let at_risk = Span::nanos(to_nanos(outcome.requests.exposed_s));
             if law == laws::NO_EXPOSURE && self.is_excusable(law) {
-                let exceeds = |excess: &Excess| self.exceeds(excess, controls);
+                let exceeds = |excess: &ExcessHarm| self.exceeds(excess, controls);
                 let before = all.len();
                 all.extend(outcome.impact.workloads.iter().filter_map(|(app, harm)| {
                     let measures = [(Measure::TotalOutage, harm.outage), (Measure::TimeAtRisk, harm.at_risk)];
@@ -225,13 +230,17 @@ impl Classifier {
                 && all.iter().all(|known| known.law != *law)
             {
                 let etcd = outcome.etcd.as_ref().filter(|_| law == laws::ETCD_QUORUM);
-                all.push(excess(None, Measure::Invariant, Span::nanos(etcd.map_or(0, |it| nanos(it.quorum_lost_s)))));
+                all.push(excess(
+                    None,
+                    Measure::Invariant,
+                    Span::nanos(etcd.map_or(0, |it| to_nanos(it.quorum_lost_s))),
+                ));
             }
         }
         all
     }
 
-    fn exceeds(&self, excess: &Excess, controls: &Worst) -> bool {
+    fn exceeds(&self, excess: &ExcessHarm, controls: &WorstHarm) -> bool {
         if excess.measure == Measure::Invariant {
             return !controls.cost.laws.contains(&excess.law);
         }
@@ -243,7 +252,7 @@ impl Classifier {
         if is_accepted && !self.accepted.is_empty() || excess.app.is_none() && !self.workload_limits.is_empty() {
             return false;
         }
-        let control = excess.among(controls);
+        let control = excess.control_value(controls);
         let never_recovers = controls.cost.lasts && !control.is_zero();
         let own = excess.app.and_then(|app| self.workload_limits.get(&app).copied());
         let limit =
@@ -253,53 +262,59 @@ impl Classifier {
 
     /// Searches for more control runs (same faults, no upgrade) that do as much harm as `run`, which exceeds those in
     /// `ordinary`.
-    fn compare(&self, run: Run<'_>, ordinary: &Sample) -> Result<Comparison, InternalError> {
-        let harms = |controls: &Worst| {
-            let all = self.excesses(run.outcome, controls);
+    fn compare_with_controls(
+        &self,
+        run: RunUnderTest<'_>,
+        ordinary: &ControlSample,
+    ) -> Result<ControlComparison, InternalError> {
+        let harms = |controls: &WorstHarm| {
+            let all = self.excess_harm(run.outcome, controls);
             // Harm that follows a loss of etcd quorum always counts, even if the faults do as much without an upgrade.
             let lost_quorum = all.iter().any(|excess| excess.law == laws::ETCD_QUORUM);
             all.into_iter().filter(move |excess| !lost_quorum && self.is_excusable(&excess.law))
         };
         let mut sample = Cow::Borrowed(ordinary);
-        let mut paired = Some(ControlRuns::paired(run.faults, run.outcome.seed));
+        let mut paired = Some(ControlRuns::with_same_seed(run.faults, run.outcome.seed));
         for excess in harms(&ordinary.worst) {
-            let on_hosts = excess.app.map(|app| self.controls.on_hosts_of(app, run.faults)).unwrap_or_default();
+            let on_hosts = excess.app.map(|app| self.controls.on_nodes_of(app, run.faults)).unwrap_or_default();
             for trial in paired.take().into_iter().chain(on_hosts) {
                 if self.exceeds(&excess, &sample.worst)
-                    && let Some(measured) = self.controls.additional(trial, run.faults, run.stop)?
+                    && let Some(measured) = self.controls.run_additional(trial, run.faults, run.stop)?
                 {
                     sample.to_mut().add(measured);
                 }
             }
         }
         let injected = run.faults.iter().map(|(_, at)| *at).min().unwrap_or_default();
-        let handovers = unavoidable::overlapping(&run.outcome.impact, injected);
+        let handovers = unavoidable::overlapping_handovers(&run.outcome.impact, injected);
         let mut replayed = sample.worst.clone();
         for excess in harms(&sample.worst).filter(|_| !handovers.is_empty()) {
-            for (replay, trial) in Replay::all(&handovers).zip(replay_bases(&sample, &excess).into_iter().cycle()) {
+            for (replay, trial) in
+                HandoverReplay::all(&handovers).zip(controls_to_replay(&sample, &excess).into_iter().cycle())
+            {
                 if self.exceeds(&excess, &replayed)
                     && let Some(measured) = self.controls.run(trial.clone(), run.faults, Some(replay), run.stop)?
                 {
-                    replayed.include(&measured.harm);
+                    replayed.merge_max(&measured.harm);
                 }
             }
         }
-        Ok(Comparison { ordinary: sample.worst.clone(), replayed, handovers })
+        Ok(ControlComparison { ordinary: sample.worst.clone(), replayed, handovers })
     }
 
     fn violations(
         &self,
-        run: Run<'_>,
-        class: Class,
-        excesses: &[Excess],
-        compared: Option<&Comparison>,
+        run: RunUnderTest<'_>,
+        class: ViolationClass,
+        excesses: &[ExcessHarm],
+        compared: Option<&ControlComparison>,
     ) -> Vec<Violation> {
         let spec = self.controls.spec();
         let had = |kind| compared.is_some_and(|compared| compared.handovers.iter().any(|other| other.kind == kind));
-        let violation = |excess: &Excess| {
+        let violation = |excess: &ExcessHarm| {
             let compared = compared.filter(|_| self.is_excusable(&excess.law) && excess.measure != Measure::Invariant);
             let replayed = compared.filter(|compared| !compared.handovers.is_empty());
-            let example = Example {
+            let example = ViolatingRun {
                 seed: run.outcome.seed,
                 faults: run.faults.iter().map(|(fault, _)| fault.keys(spec)).collect(),
                 at_ns: run.faults.first().map_or(0, |(_, at)| at.nanos()),
@@ -307,8 +322,8 @@ impl Classifier {
                 measure: excess.measure,
                 workload: excess.app.map(|app| spec.apps[app].name.clone()),
                 observed_ns: excess.observed.as_nanos(),
-                control_ns: compared.map(|compared| excess.among(&compared.ordinary).as_nanos()),
-                replayed_ns: replayed.map(|compared| excess.among(&compared.replayed).as_nanos()),
+                control_ns: compared.map(|compared| excess.control_value(&compared.ordinary).as_nanos()),
+                replayed_ns: replayed.map(|compared| excess.control_value(&compared.replayed).as_nanos()),
                 failover: had(HandoverKind::LeaderFailover),
                 reconnection: had(HandoverKind::ApiReconnection),
                 lost: run.outcome.requests.lost,
@@ -317,10 +332,10 @@ impl Classifier {
         };
         let lost_quorum = excesses.iter().find(|excess| excess.law == laws::ETCD_QUORUM);
         match (class, lost_quorum) {
-            (Class::Flaw, Some(cause)) => vec![violation(cause)],
-            (Class::Flaw, None) => excesses.iter().map(violation).collect(),
-            (Class::Unavoidable | Class::Provider, _) => {
-                excesses.iter().map(violation).max_by_key(|it| it.example.rank()).into_iter().collect()
+            (ViolationClass::Flaw, Some(cause)) => vec![violation(cause)],
+            (ViolationClass::Flaw, None) => excesses.iter().map(violation).collect(),
+            (ViolationClass::Unavoidable | ViolationClass::Provider, _) => {
+                excesses.iter().map(violation).max_by_key(|it| it.example.severity_key()).into_iter().collect()
             }
         }
     }
@@ -332,13 +347,13 @@ fn accepted_harm(plan: &Scenario) -> BTreeSet<(AppId, Severity)> {
 
 /// The control runs (same faults, no upgrade) that harmed the workload most, to repeat with the upgrade's unavoidable
 /// leader failovers and API reconnections.
-fn replay_bases<'s>(sample: &'s Sample, excess: &Excess) -> Vec<&'s Trial> {
-    let at_risk = Excess { measure: Measure::TimeAtRisk, ..excess.clone() };
-    let is_harmless = at_risk.among(&sample.worst).is_zero();
+fn controls_to_replay<'s>(sample: &'s ControlSample, excess: &ExcessHarm) -> Vec<&'s ControlSpec> {
+    let at_risk = ExcessHarm { measure: Measure::TimeAtRisk, ..excess.clone() };
+    let is_harmless = at_risk.control_value(&sample.worst).is_zero();
     let mut runs: Vec<_> =
-        sample.runs.iter().filter(|run| is_harmless || !at_risk.among(&run.harm).is_zero()).collect();
-    runs.cold_sort_by_key(|run| Reverse((excess.among(&run.harm), at_risk.among(&run.harm))));
-    runs.into_iter().take(REPLAY_BASES).map(|run| &run.trial).collect()
+        sample.runs.iter().filter(|run| is_harmless || !at_risk.control_value(&run.harm).is_zero()).collect();
+    runs.cold_sort_by_key(|run| Reverse((excess.control_value(&run.harm), at_risk.control_value(&run.harm))));
+    runs.into_iter().take(MAX_REPLAYED_CONTROLS).map(|run| &run.trial).collect()
 }
 
 /// The invariants that the scenario's `[objective.faults.N]` table for this number of faults sets a limit for.

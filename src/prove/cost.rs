@@ -20,7 +20,7 @@ pub struct Cost {
 impl Cost {
     /// The longest time at risk that the faults alone explain, in nanoseconds. `None` if a run without an upgrade never
     /// recovered.
-    pub(super) fn ordinary(&self) -> Option<u64> {
+    pub(super) fn tolerated_time_at_risk(&self) -> Option<u64> {
         (!self.lasts).then_some(with_tolerance(self.exposed))
     }
 }

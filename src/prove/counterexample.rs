@@ -5,12 +5,12 @@ use std::sync::atomic::AtomicBool;
 
 use serde::Serialize;
 
-use super::batch::{Failed, caught};
+use super::batch::{Failed, catch_failure};
 use super::classify::Classifier;
 use super::edit;
 use super::explain;
-use super::risk::one_line;
-use super::shrink::Shrink;
+use super::risk::format_fault_keys;
+use super::shrink::Minimizer;
 use super::tally::{FaultKeys, Witness};
 use crate::base::Span;
 use crate::config::printed::document;
@@ -77,11 +77,11 @@ pub struct PlansOwn {
 }
 
 /// The number of transcript lines before and after the violation.
-const TRANSCRIPT: (usize, usize) = (12, 3);
+const TRANSCRIPT_LINES: (usize, usize) = (12, 3);
 
 /// Builds the counterexample for `witness`, and minimizes it if `small` is set and time allows. `asked` is the original
 /// scenario, and `held` has the objective for the witness's number of faults.
-pub(super) fn shrunk(
+pub(super) fn build_counterexample(
     (asked, mut held): (&Scenario, Scenario),
     classifier: Option<&Classifier>,
     witness: &Witness,
@@ -97,42 +97,42 @@ pub(super) fn shrunk(
         crate::config::ValueKind::Array(items) => items.len(),
         _ => 0,
     });
-    let calm = (classifier, objective(asked));
-    let mut shrink = Shrink::new((&plan.name, &plan.own), table, (witness.seed, &witness.law), (own, calm), stop);
-    let mut finished = replayed(&shrink, witness, (stop, over))?;
-    let chain = shrink.as_found(&finished);
+    let calm = (classifier, objective_table(asked));
+    let mut shrink = Minimizer::new((&plan.name, &plan.own), table, (witness.seed, &witness.law), (own, calm), stop);
+    let mut finished = replay_with_trace(&shrink, witness, (stop, over))?;
+    let chain = shrink.record_original(&finished);
     // A run that does not fail when replayed from a file is left unminimized. This should not happen.
     if chain.is_some() && small {
-        match shrink.all() {
+        match shrink.minimize() {
             Err(Failed::Stopped) if over() => {}
             ended => ended?,
         }
     }
-    if !shrink.done().is_empty() {
-        finished = replayed(&shrink, witness, (stop, over))?;
+    if !shrink.applied_steps().is_empty() {
+        finished = replay_with_trace(&shrink, witness, (stop, over))?;
     }
     let plans_own = PlansOwn {
         seed: witness.seed,
-        faults: witness.faults.iter().map(one_line).collect(),
+        faults: witness.faults.iter().map(format_fault_keys).collect(),
         message: witness.message.clone(),
         chain: chain.unwrap_or_default(),
         ordinary_s: witness.ordinary.as_ref().filter(|cost| !cost.lasts).map(|cost| cost.exposed as f64 / 1e9),
     };
-    shown(plan, (&shrink, &finished), witness, plans_own)
+    assemble_counterexample(plan, (&shrink, &finished), witness, plans_own)
 }
 
 /// The scenario's TOML table with these faults appended and its objective written out explicitly.
 pub fn with_faults(plan: &Scenario, faults: &[FaultKeys]) -> Table {
     let mut table = plan.table.clone();
     // Drop the list of assumed values, so that a replay simulates exactly these values.
-    edit::remove(&mut table, &edit::keys(&[crate::scenario::assumed::ASSUMED]));
+    edit::remove(&mut table, &edit::key_path(&[crate::scenario::assumed::ASSUMED]));
     edit::set(&mut table, "name", edit::text(&plan.name));
-    edit::set(&mut table, "objective", objective(plan));
+    edit::set(&mut table, "objective", objective_table(plan));
     let mut all: Vec<Value> = match table.get("fault").map(|value| &value.kind) {
         Some(crate::config::ValueKind::Array(items)) => items.clone(),
         Some(_) | None => Vec::new(),
     };
-    all.extend(faults.iter().map(|keys| edit::written_as(keys)));
+    all.extend(faults.iter().map(|keys| edit::parse_table(keys)));
     if !all.is_empty() {
         edit::set(&mut table, "fault", edit::array(all));
     }
@@ -140,7 +140,7 @@ pub fn with_faults(plan: &Scenario, faults: &[FaultKeys]) -> Table {
 }
 
 /// A scenario's objective as a TOML table.
-fn objective(plan: &Scenario) -> Value {
+fn objective_table(plan: &Scenario) -> Value {
     let objective = &plan.objective;
     let any = || edit::text("any");
     let count = |most: Option<u64>| most.map_or_else(any, |most| edit::number(most as i64));
@@ -164,15 +164,15 @@ fn objective(plan: &Scenario) -> Value {
 }
 
 /// Replays the current counterexample with a trace. Completes even if the time budget has run out.
-fn replayed(
-    shrink: &Shrink<'_>,
+fn replay_with_trace(
+    shrink: &Minimizer<'_>,
     witness: &Witness,
     (stop, over): (&AtomicBool, &dyn Fn() -> bool),
 ) -> Result<Finished, Failed> {
-    let plan = shrink.plan(shrink.table()).map_err(|refused| broken(witness, refused.to_string()))?;
+    let plan = shrink.parse_scenario(shrink.table()).map_err(|refused| replay_error(witness, refused.to_string()))?;
     let run = |stop| {
         let watch = Watch { trace: true, stop, ..Watch::default() };
-        caught(shrink.seed(), || witness.faults.clone(), || sim::run(&plan, shrink.seed(), watch))
+        catch_failure(shrink.seed(), || witness.faults.clone(), || sim::run(&plan, shrink.seed(), watch))
     };
     match run(Some(stop)) {
         Err(Failed::Stopped) if over() => run(None),
@@ -180,41 +180,44 @@ fn replayed(
     }
 }
 
-fn broken(witness: &Witness, why: String) -> Failed {
+fn replay_error(witness: &Witness, why: String) -> Failed {
     Failed::Broken { why, seed: witness.seed, faults: witness.faults.clone(), never_healthy: false }
 }
 
-fn shown(
+fn assemble_counterexample(
     plan: &Scenario,
-    (shrink, finished): (&Shrink<'_>, &Finished),
+    (shrink, finished): (&Minimizer<'_>, &Finished),
     witness: &Witness,
     plans_own: PlansOwn,
 ) -> Result<Counterexample, Failed> {
     let reason = finished.outcome.reasons.iter().find(|reason| reason.law == witness.law);
     let Some(reason) = reason else {
         let what = "a run resumed from a snapshot differs from the same run replayed from the start";
-        return Err(broken(witness, format!("{what} (digests {} and {})", witness.digest, finished.outcome.digest)));
+        return Err(replay_error(
+            witness,
+            format!("{what} (digests {} and {})", witness.digest, finished.outcome.digest),
+        ));
     };
     let chain = explain::reason(finished, reason);
     let about = format!("{} (scenario {})", reason.message, plan.name);
     Ok(Counterexample {
-        scenario: file(&about, shrink),
+        scenario: scenario_file(&about, shrink),
         seed: shrink.seed(),
-        faults: shrink.faults(),
+        faults: shrink.injected_fault_count(),
         law: reason.law.clone(),
         at_s: reason.at_s,
         message: reason.message.clone(),
         chain,
         transcript: transcript(finished, reason.at_s),
-        shrunk: shrink.done().to_vec(),
-        tries: shrink.tries(),
+        shrunk: shrink.applied_steps().to_vec(),
+        tries: shrink.run_count(),
         digest: finished.outcome.digest.clone(),
         plans_own,
     })
 }
 
 /// The counterexample's scenario file, with a header comment on what it shows and how to replay it.
-fn file(about: &str, shrink: &Shrink<'_>) -> String {
+fn scenario_file(about: &str, shrink: &Minimizer<'_>) -> String {
     let mut text = String::from("# Counterexample scenario, found and minimized by `rollproof prove`.\n#\n");
     for line in crate::config::escaped(about).split('\n') {
         text.push_str(&format!("# {line}\n"));
@@ -232,12 +235,12 @@ fn transcript(finished: &Finished, at_s: f64) -> Vec<String> {
         format!("{} {}", record.at, tell::fact(&record.fact, &trace.names))
     };
     let (before, after): (Vec<usize>, Vec<usize>) =
-        telling(trace).into_iter().partition(|place| trace.records[*place].at.secs_f64() <= at_s);
-    let from = before.len().saturating_sub(TRANSCRIPT.0);
-    before[from..].iter().chain(after.iter().take(TRANSCRIPT.1)).map(|place| line(*place)).collect()
+        notable_records(trace).into_iter().partition(|place| trace.records[*place].at.secs_f64() <= at_s);
+    let from = before.len().saturating_sub(TRANSCRIPT_LINES.0);
+    before[from..].iter().chain(after.iter().take(TRANSCRIPT_LINES.1)).map(|place| line(*place)).collect()
 }
 
-fn telling(trace: &Trace) -> Vec<usize> {
+fn notable_records(trace: &Trace) -> Vec<usize> {
     use crate::world::messages::fact::Fact;
     let tells = |place: &usize| {
         let fact = &trace.records[*place].fact;

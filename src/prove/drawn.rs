@@ -91,12 +91,12 @@ pub struct Drawn {
 }
 
 /// Converts seconds to whole nanoseconds.
-pub(super) fn nanos(seconds: f64) -> u64 {
+pub(super) fn to_nanos(seconds: f64) -> u64 {
     (seconds * 1e9).round().max(0.0) as u64
 }
 
 /// Converts nanoseconds to seconds.
-pub(crate) fn seconds(nanos: u64) -> f64 {
+pub(crate) fn to_seconds(nanos: u64) -> f64 {
     nanos as f64 / 1e9
 }
 
@@ -117,11 +117,11 @@ impl Drawn {
             violated,
             ending,
             lost: outcome.requests.lost,
-            exposed: nanos(outcome.requests.exposed_s),
-            duration: (ending == Ending::Completed).then(|| nanos(outcome.upgrade.seconds)),
+            exposed: to_nanos(outcome.requests.exposed_s),
+            duration: (ending == Ending::Completed).then(|| to_nanos(outcome.upgrade.seconds)),
             windows: outcome.upgrade.maintenance_windows,
             margin: outcome.etcd.as_ref().map(|etcd| etcd.min_margin),
-            api_gap: nanos(outcome.api.longest_gap_s),
+            api_gap: to_nanos(outcome.api.longest_gap_s),
             moves: outcome.pods.moves,
             ready: outcome.pods.min_ready.values().copied().collect(),
             peak_extra_nodes: outcome.peak_extra_nodes,
@@ -130,7 +130,7 @@ impl Drawn {
             fired: faults(|fault| fault.during_upgrade),
             late: faults(|fault| !fault.during_upgrade && !fault.is_recurring),
             unfired: outcome.never_struck.clone(),
-            no_return: no_return(outcome),
+            no_return: time_to_first_control_plane_change(outcome),
             causes: outcome.requests.by_cause.clone(),
             digest: outcome.digest.clone(),
             point: Point::of(outcome),
@@ -152,10 +152,10 @@ impl Drawn {
 }
 
 /// The time from the first upgrade step until the first control-plane node starts to change.
-fn no_return(outcome: &Outcome) -> Option<u64> {
+fn time_to_first_control_plane_change(outcome: &Outcome) -> Option<u64> {
     let steps = &outcome.upgrade.steps;
     let start = steps.first().map(|step| step.start_s)?;
     let is_control_plane = |unit: &str| unit == "masters" || unit.starts_with("master-");
     let first = steps.iter().find(|step| is_control_plane(&step.unit) && step.phase == "transition")?;
-    Some(nanos(first.start_s - start))
+    Some(to_nanos(first.start_s - start))
 }

@@ -25,20 +25,20 @@ pub(super) fn table(entries: Vec<(&str, Value)>) -> Value {
 }
 
 /// Builds a table without source locations from keys and their values as TOML text.
-pub(super) fn written_as(keys: &[(String, String)]) -> Value {
+pub(super) fn parse_table(keys: &[(String, String)]) -> Value {
     let text: String = keys.iter().map(|(key, value)| format!("{key} = {value}\n")).collect();
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let id = sources.add("a fault of a proof", &text);
     let read = parse(&sources, id, &problems);
-    nowhere(&Value { kind: ValueKind::Table(read), place: Place::Nowhere })
+    without_locations(&Value { kind: ValueKind::Table(read), place: Place::Nowhere })
 }
 
 /// A copy of the value without source locations, which would refer to generated text.
-fn nowhere(value: &Value) -> Value {
+fn without_locations(value: &Value) -> Value {
     match &value.kind {
-        ValueKind::Array(items) => array(items.iter().map(nowhere).collect()),
+        ValueKind::Array(items) => array(items.iter().map(without_locations).collect()),
         ValueKind::Table(inner) => {
-            table(inner.entries.iter().map(|(key, value)| (key.name.as_str(), nowhere(value))).collect())
+            table(inner.entries.iter().map(|(key, value)| (key.name.as_str(), without_locations(value))).collect())
         }
         kind => Value { kind: kind.clone(), place: Place::Nowhere },
     }
@@ -46,28 +46,28 @@ fn nowhere(value: &Value) -> Value {
 
 /// One segment of a path into a TOML document: a table key or an array index.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Step {
+pub(super) enum PathSegment {
     Key(String),
     Index(usize),
 }
 
 /// Builds a path from table keys.
-pub(super) fn keys(names: &[&str]) -> Vec<Step> {
-    names.iter().map(|name| Step::Key((*name).to_owned())).collect()
+pub(super) fn key_path(names: &[&str]) -> Vec<PathSegment> {
+    names.iter().map(|name| PathSegment::Key((*name).to_owned())).collect()
 }
 
-fn inner<'t>(value: &'t mut Value, step: &Step) -> Option<&'t mut Value> {
+fn child_mut<'t>(value: &'t mut Value, step: &PathSegment) -> Option<&'t mut Value> {
     match (&mut value.kind, step) {
-        (ValueKind::Table(table), Step::Key(key)) => table.get_mut(key),
-        (ValueKind::Array(items), Step::Index(index)) => items.get_mut(*index),
+        (ValueKind::Table(table), PathSegment::Key(key)) => table.get_mut(key),
+        (ValueKind::Array(items), PathSegment::Index(index)) => items.get_mut(*index),
         _ => None,
     }
 }
 
 /// A mutable reference to the value at a path.
-pub(super) fn at<'t>(root: &'t mut Table, path: &[Step]) -> Option<&'t mut Value> {
-    let (Step::Key(first), rest) = path.split_first()? else { return None };
-    rest.iter().try_fold(root.get_mut(first)?, |value, step| inner(value, step))
+pub(super) fn get_mut<'t>(root: &'t mut Table, path: &[PathSegment]) -> Option<&'t mut Value> {
+    let (PathSegment::Key(first), rest) = path.split_first()? else { return None };
+    rest.iter().try_fold(root.get_mut(first)?, |value, step| child_mut(value, step))
 }
 
 /// Inserts or replaces a top-level key.
@@ -79,18 +79,18 @@ pub(super) fn set(root: &mut Table, key: &str, value: Value) {
 }
 
 /// Sets a key in the table at `path`. Returns `false` if there is no table there.
-pub(super) fn set_in(root: &mut Table, path: &[Step], key: &str, value: Value) -> bool {
+pub(super) fn set_in(root: &mut Table, path: &[PathSegment], key: &str, value: Value) -> bool {
     if path.is_empty() {
         set(root, key, value);
         return true;
     }
-    let Some(ValueKind::Table(table)) = at(root, path).map(|value| &mut value.kind) else { return false };
+    let Some(ValueKind::Table(table)) = get_mut(root, path).map(|value| &mut value.kind) else { return false };
     set(table, key, value);
     true
 }
 
 /// Removes the value at a path, and returns whether it existed.
-pub(super) fn remove(root: &mut Table, path: &[Step]) -> bool {
+pub(super) fn remove(root: &mut Table, path: &[PathSegment]) -> bool {
     let Some((last, before)) = path.split_last() else { return false };
     let drop_key = |table: &mut Table, key: &str| {
         let count = table.entries.len();
@@ -98,10 +98,10 @@ pub(super) fn remove(root: &mut Table, path: &[Step]) -> bool {
         table.entries.len() < count
     };
     match (last, before.is_empty()) {
-        (Step::Key(key), true) => drop_key(root, key),
-        (step, _) => match (at(root, before).map(|value| &mut value.kind), step) {
-            (Some(ValueKind::Table(table)), Step::Key(key)) => drop_key(table, key),
-            (Some(ValueKind::Array(items)), Step::Index(index)) if *index < items.len() => {
+        (PathSegment::Key(key), true) => drop_key(root, key),
+        (step, _) => match (get_mut(root, before).map(|value| &mut value.kind), step) {
+            (Some(ValueKind::Table(table)), PathSegment::Key(key)) => drop_key(table, key),
+            (Some(ValueKind::Array(items)), PathSegment::Index(index)) if *index < items.len() => {
                 items.remove(*index);
                 true
             }
@@ -111,26 +111,26 @@ pub(super) fn remove(root: &mut Table, path: &[Step]) -> bool {
 }
 
 /// The paths of the entries of the table or array at `path`.
-pub(super) fn below(root: &Table, path: &[Step]) -> Vec<Vec<Step>> {
+pub(super) fn child_paths(root: &Table, path: &[PathSegment]) -> Vec<Vec<PathSegment>> {
     let mut copy = root.clone();
-    let deeper = |step: Step| path.iter().cloned().chain([step]).collect::<Vec<Step>>();
-    match at(&mut copy, path).map(|value| &value.kind) {
-        Some(ValueKind::Table(table)) => table.names().map(|name| deeper(Step::Key(name.to_owned()))).collect(),
-        Some(ValueKind::Array(items)) => (0..items.len()).map(|index| deeper(Step::Index(index))).collect(),
+    let deeper = |step: PathSegment| path.iter().cloned().chain([step]).collect::<Vec<PathSegment>>();
+    match get_mut(&mut copy, path).map(|value| &value.kind) {
+        Some(ValueKind::Table(table)) => table.names().map(|name| deeper(PathSegment::Key(name.to_owned()))).collect(),
+        Some(ValueKind::Array(items)) => (0..items.len()).map(|index| deeper(PathSegment::Index(index))).collect(),
         Some(_) | None => Vec::new(),
     }
 }
 
 /// Formats a path, such as `app.web.replicas` or `node_pool[1].count`.
-pub(super) fn written(path: &[Step]) -> String {
+pub(super) fn format_path(path: &[PathSegment]) -> String {
     let mut text = String::new();
     for step in path {
         match step {
-            Step::Key(key) => {
+            PathSegment::Key(key) => {
                 text.push_str(if text.is_empty() { "" } else { "." });
                 text.push_str(key);
             }
-            Step::Index(index) => text.push_str(&format!("[{index}]")),
+            PathSegment::Index(index) => text.push_str(&format!("[{index}]")),
         }
     }
     text

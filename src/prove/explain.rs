@@ -3,17 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::reference::reference;
+use crate::observe::propagation_outage::{PropagationOutage, longest_exposure};
 use crate::observe::trace::{Record, Trace};
-use crate::observe::unheard::{Unheard, longest_exposure};
 use crate::observe::{laws, tell};
 use crate::sim::Finished;
 use crate::sim::outcome::{LIMIT, Reason};
 use crate::world::messages::fact::{Fact, Loss};
 
 /// The most trace events of a causal chain that are shown after its root cause.
-const STEPS: usize = 10;
+const MAX_CHAIN_EVENTS: usize = 10;
 /// The deepest indentation level in a causal chain.
-const DEPTH: usize = 6;
+const MAX_INDENT: usize = 6;
 
 /// One line of a causal chain.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,43 +28,43 @@ pub struct Step {
 
 /// The causal chain of a violation, as indented lines.
 pub fn reason(finished: &Finished, reason: &Reason) -> Vec<String> {
-    lines(&steps(finished, reason))
+    indented_lines(&steps(finished, reason))
 }
 
-pub(super) fn lines(steps: &[Step]) -> Vec<String> {
+pub(super) fn indented_lines(steps: &[Step]) -> Vec<String> {
     steps.iter().map(|step| format!("{}{}", "  ".repeat(step.depth), step.text)).collect()
 }
 
 /// The causal chain of a violation. Empty if the run has no trace.
 pub fn steps(finished: &Finished, reason: &Reason) -> Vec<Step> {
     let Some(trace) = finished.trace.as_ref().filter(|_| reason.law == laws::NO_EXPOSURE) else {
-        return beginning(finished, reason);
+        return onset_chain(finished, reason);
     };
     // The first period at risk often lasts under a millisecond, and does not explain the total.
     let mut steps = match longest_exposure(trace) {
-        Some((_, period)) => chain(trace, period.from),
-        None => beginning(finished, reason),
+        Some((_, period)) => causal_chain(trace, period.from),
+        None => onset_chain(finished, reason),
     };
-    steps.extend(Unheard::of(trace).into_iter().flat_map(|unheard| meanwhile(trace, unheard)));
+    steps.extend(PropagationOutage::of(trace).into_iter().flat_map(|unheard| explain_longest_risk(trace, unheard)));
     steps
 }
 
 /// The part of the causal chain that leads up to the first violation.
-pub(super) fn beginning(finished: &Finished, reason: &Reason) -> Vec<Step> {
+pub(super) fn onset_chain(finished: &Finished, reason: &Reason) -> Vec<Step> {
     let Some(trace) = &finished.trace else { return Vec::new() };
     let after = |record: &&Record| record.at.secs_f64() + 1e-9 >= reason.at_s;
     let cause = finished.outcome.requests.loss_of(reason);
-    let found = trace.records.iter().position(|record| after(&record) && shows(reason, cause, &record.fact));
+    let found = trace.records.iter().position(|record| after(&record) && is_instance_of(reason, cause, &record.fact));
     match (reason.law.as_str(), found) {
-        (laws::ETCD_QUORUM, Some(last)) => quorum(trace, last),
-        (_, Some(last)) => chain(trace, last),
-        (laws::COMPLETION, None) => blocked(finished),
+        (laws::ETCD_QUORUM, Some(last)) => explain_quorum_loss(trace, last),
+        (_, Some(last)) => causal_chain(trace, last),
+        (laws::COMPLETION, None) => explain_blocker(finished),
         (_, None) => Vec::new(),
     }
 }
 
 /// Whether a trace event is an instance of the violation `reason`. `cause` is the loss cause of a `no-loss` violation.
-fn shows(reason: &Reason, cause: Option<Loss>, fact: &Fact) -> bool {
+fn is_instance_of(reason: &Reason, cause: Option<Loss>, fact: &Fact) -> bool {
     // Each loss cause is reported as a separate violation, so ignore losses with another cause.
     let is_another = matches!(fact, Fact::RequestsLost { loss, .. }
         if reason.law == laws::NO_LOSS && cause != Some(*loss));
@@ -72,9 +72,9 @@ fn shows(reason: &Reason, cause: Option<Loss>, fact: &Fact) -> bool {
 }
 
 /// The causal chain that ends with trace record `last`, shortened to its root cause and its final events.
-fn chain(trace: &Trace, last: usize) -> Vec<Step> {
+fn causal_chain(trace: &Trace, last: usize) -> Vec<Step> {
     let places = tell::leading_to(trace, last);
-    let cut = places.len().saturating_sub(STEPS);
+    let cut = places.len().saturating_sub(MAX_CHAIN_EVENTS);
     let mut steps = Vec::new();
     for (index, place) in places.iter().enumerate() {
         if (1..=cut).contains(&index) {
@@ -83,13 +83,13 @@ fn chain(trace: &Trace, last: usize) -> Vec<Step> {
             }
             continue;
         }
-        let depth = steps.len().min(DEPTH);
-        steps.push(step(trace, *place, depth));
+        let depth = steps.len().min(MAX_INDENT);
+        steps.push(chain_step(trace, *place, depth));
     }
     steps
 }
 
-fn step(trace: &Trace, place: usize, depth: usize) -> Step {
+fn chain_step(trace: &Trace, place: usize, depth: usize) -> Step {
     let record = &trace.records[place];
     let text = format!("{} {}", record.at, tell::fact(&record.fact, &trace.names));
     Step { depth, text, reference: reference(&record.fact) }
@@ -97,21 +97,21 @@ fn step(trace: &Trace, place: usize, depth: usize) -> Step {
 
 /// Explains the longest period at risk: which component that propagates pod status was down, why, and when the outage
 /// and the risk ended.
-fn meanwhile(trace: &Trace, Unheard { exposure, absence }: Unheard) -> Vec<Step> {
+fn explain_longest_risk(trace: &Trace, PropagationOutage { exposure, absence }: PropagationOutage) -> Vec<Step> {
     let text = format!(
         "the longest period at risk of dropping requests lasted {:.1} s; during that period:",
-        exposure.length(trace).as_secs_f64()
+        exposure.duration(trace).as_secs_f64()
     );
     let mut steps = vec![Step { depth: 0, text, reference: None }];
-    steps.extend(chain(trace, absence.from).into_iter().map(|step| Step { depth: step.depth + 1, ..step }));
+    steps.extend(causal_chain(trace, absence.from).into_iter().map(|step| Step { depth: step.depth + 1, ..step }));
     let ends: BTreeSet<usize> =
-        [absence.to, exposure.last_time_out(trace), exposure.to].into_iter().flatten().collect();
-    steps.extend(ends.into_iter().map(|place| step(trace, place, 1)));
+        [absence.to, exposure.last_api_timeout(trace), exposure.to].into_iter().flatten().collect();
+    steps.extend(ends.into_iter().map(|place| chain_step(trace, place, 1)));
     steps
 }
 
 /// The chain of events behind each etcd member that is down, followed by the loss of quorum.
-fn quorum(trace: &Trace, last: usize) -> Vec<Step> {
+fn explain_quorum_loss(trace: &Trace, last: usize) -> Vec<Step> {
     let mut down = BTreeMap::new();
     for (place, record) in trace.records[..=last].iter().enumerate() {
         match record.fact {
@@ -141,26 +141,26 @@ fn quorum(trace: &Trace, last: usize) -> Vec<Step> {
             )
         };
         let places = places.iter().filter(telling);
-        steps.extend(places.enumerate().map(|(depth, place)| step(trace, *place, depth.min(DEPTH))));
+        steps.extend(places.enumerate().map(|(depth, place)| chain_step(trace, *place, depth.min(MAX_INDENT))));
     }
-    let depth = steps.last().map_or(0, |step: &Step| (step.depth + 1).min(DEPTH));
-    steps.push(step(trace, last, depth));
+    let depth = steps.last().map_or(0, |step: &Step| (step.depth + 1).min(MAX_INDENT));
+    steps.push(chain_step(trace, last, depth));
     steps
 }
 
 /// Explains what blocked an upgrade that did not complete.
-fn blocked(finished: &Finished) -> Vec<Step> {
+fn explain_blocker(finished: &Finished) -> Vec<Step> {
     let Some(trace) = &finished.trace else { return Vec::new() };
     let is_step = |place: &usize| matches!(trace.records[*place].fact, Fact::StepBegan { .. });
-    let refused = refused(trace);
+    let refused = last_refused_eviction(trace);
     // Several nodes may be draining at once, so prefer the phase that led to the refused eviction.
     let own = refused.and_then(|place| tell::leading_to(trace, place).into_iter().find(is_step));
     let began = own.or_else(|| (0..trace.records.len()).rfind(is_step));
-    let mut steps: Vec<Step> = began.into_iter().map(|place| step(trace, place, 0)).collect();
-    steps.extend(refused.map(|place| step(trace, place, 1)));
+    let mut steps: Vec<Step> = began.into_iter().map(|place| chain_step(trace, place, 0)).collect();
+    steps.extend(refused.map(|place| chain_step(trace, place, 1)));
     if let Some(blocker) = &finished.outcome.upgrade.blocker {
         steps.push(Step {
-            depth: steps.len().min(DEPTH),
+            depth: steps.len().min(MAX_INDENT),
             text: format!("the upgrade is blocked: {blocker}"),
             reference: None,
         });
@@ -169,7 +169,7 @@ fn blocked(finished: &Finished) -> Vec<Step> {
 }
 
 /// The trace index of the last refused eviction of a pod that was not deleted afterwards.
-fn refused(trace: &Trace) -> Option<usize> {
+fn last_refused_eviction(trace: &Trace) -> Option<usize> {
     let mut gone = BTreeSet::new();
     trace.records.iter().rposition(|record| match record.fact {
         Fact::EvictionRefused { pod, .. } => !gone.contains(&pod),

@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
 
 use super::ask::Ask;
-use super::batch::{Failed, NoJournal, Work, caught};
+use super::batch::{Failed, NoJournal, Work, catch_failure};
 use super::counterexample::with_faults;
-use super::findings::{Problem, Subject, diagnose};
+use super::findings::{Problem, ProblemSubject, diagnose};
 use super::objective::held_to;
-use super::remedies::{self, Cause, Change, Survey};
+use super::remedies::{self, Cause, Change, ScenarioIndex};
 use super::report::Proof;
 use super::risk::{Fix, Measure, Risk};
-use super::search::{self, Depth};
+use super::search::{self, AnalysisDepth};
 use super::{Manner, progress};
 use crate::fault::FaultEntry;
 use crate::observe::harm::Downtime;
@@ -21,13 +21,13 @@ use crate::scenario::{self, Scenario};
 use crate::sim::{self, Watch};
 
 /// The most runs that are replayed to diagnose flaws (avoidable harm from faults).
-const REPLAYS_MAX: usize = 32;
+const MAX_DIAGNOSIS_REPLAYS: usize = 32;
 /// The most flaws (avoidable harm from faults) for which a proof tests fixes. `advise --faults 1` covers all flaws.
-const FIXED_MAX: usize = 4;
+const MAX_FLAWS_TO_FIX: usize = 4;
 /// The most candidate fixes that a proof tests in all. Each test takes about as long as injecting one fault kind.
 const CANDIDATES_MAX: usize = 6;
 /// The most remedies that are combined into the fix of one flaw (avoidable harm from a fault).
-const STEPS_MAX: usize = 3;
+const MAX_REMEDIES_PER_FIX: usize = 3;
 /// The number of random seeds that a quick proof samples in addition to its enumerated injection points.
 const QUICK_SEEDS: u64 = 8;
 
@@ -39,12 +39,12 @@ pub(super) fn diagnose_all(
     flaws: &[Risk],
     stop: Option<&AtomicBool>,
 ) -> Result<Vec<Option<Problem>>, sim::InternalError> {
-    let survey = Survey::new(plan);
+    let survey = ScenarioIndex::new(plan);
     let mut replayed = BTreeMap::new();
     let mut all = Vec::new();
     for flaw in flaws {
         let run = (flaw.example.seed, &flaw.example.faults);
-        if replayed.len() < REPLAYS_MAX && !replayed.contains_key(&run) {
+        if replayed.len() < MAX_DIAGNOSIS_REPLAYS && !replayed.contains_key(&run) {
             let table = with_faults(&held_to(plan, ask, flaw.faults, &[]), run.1);
             let problems = match scenario::from_table(&plan.name, table, &plan.own) {
                 Ok(faulty) => diagnose(&survey, &sim::run(&faulty, run.0, Watch { stop, ..Watch::default() })?.outcome),
@@ -59,12 +59,12 @@ pub(super) fn diagnose_all(
 
 /// The problem behind a flaw (avoidable harm from a fault), with the cause that lies in the plan rather than in the
 /// fault.
-fn problem_of(flaw: &Risk, problems: &[Problem], survey: &Survey<'_>) -> Option<Problem> {
+fn problem_of(flaw: &Risk, problems: &[Problem], survey: &ScenarioIndex<'_>) -> Option<Problem> {
     let example = &flaw.example;
     let is_named = |problem: &&Problem| match (&problem.subject, &example.workload) {
-        (Subject::Workload(app), Some(name)) => survey.app(*app).name == *name,
-        (Subject::Cluster(law), None) => *law == example.invariant,
-        (Subject::Workload(_), None) | (Subject::Cluster(_), Some(_)) => false,
+        (ProblemSubject::Workload(app), Some(name)) => survey.app(*app).name == *name,
+        (ProblemSubject::Cluster(law), None) => *law == example.invariant,
+        (ProblemSubject::Workload(_), None) | (ProblemSubject::Cluster(_), Some(_)) => false,
     };
     // The findings blame the workload that dropped the requests, which may be a proxy in front of the harmed workload.
     let worst = || problems.iter().filter(|it| it.subject.workload().is_some()).max_by_key(|it| it.evidence.at_risk);
@@ -95,25 +95,25 @@ fn problem_of(flaw: &Risk, problems: &[Problem], survey: &Survey<'_>) -> Option<
 
 /// Adds the cause to each flaw (avoidable harm from a fault) of a proof and, if `work` is given, a tested fix to the
 /// worst flaws.
-pub(super) fn explain(
+pub(super) fn add_causes_and_fixes(
     plan: &Scenario,
     ask: &Ask,
     flaws: &mut [Risk],
     problems: &[Option<Problem>],
     work: Option<&Work<'_>>,
 ) -> Result<(), Failed> {
-    let mut tester = work.map(|work| Tester { plan, ask, work, results: BTreeMap::new(), quorum_fix: None });
+    let mut tester = work.map(|work| FixTester { plan, ask, work, results: BTreeMap::new(), quorum_fix: None });
     for (index, (flaw, problem)) in flaws.iter_mut().zip(problems).enumerate() {
         let Some((problem, cause)) = problem.as_ref().and_then(|it| Some((it, it.causes.first()?.description())))
         else {
             continue;
         };
         (flaw.cause, flaw.explanation) = (Some(cause.name), cause.explanation.to_owned());
-        let fix = match tester.as_mut().filter(|_| index < FIXED_MAX && flaw.faults == 1) {
-            Some(tester) => tester.fix(flaw, problem)?,
+        let fix = match tester.as_mut().filter(|_| index < MAX_FLAWS_TO_FIX && flaw.faults == 1) {
+            Some(tester) => tester.find_fix(flaw, problem)?,
             None => None,
         };
-        let remedy = || Survey::new(plan).remedy(problem.subject.workload(), &problem.causes).summary();
+        let remedy = || ScenarioIndex::new(plan).remedy(problem.subject.workload(), &problem.causes).summary();
         flaw.fix = fix.or_else(|| Some(Fix { description: remedy(), set: Vec::new(), tested: false }));
     }
     Ok(())
@@ -121,7 +121,7 @@ pub(super) fn explain(
 
 /// Tests remedies for a flaw (avoidable harm from a fault) at all injection points of the fault kind in the flaw's
 /// worst run.
-struct Tester<'a, 'w> {
+struct FixTester<'a, 'w> {
     plan: &'a Scenario,
     ask: &'a Ask,
     work: &'a Work<'w>,
@@ -132,15 +132,15 @@ struct Tester<'a, 'w> {
     quorum_fix: Option<(Vec<Change>, Scenario)>,
 }
 
-impl Tester<'_, '_> {
-    fn fix(&mut self, flaw: &Risk, problem: &Problem) -> Result<Option<Fix>, Failed> {
-        let Some(kind) = worst_kind(flaw, self.ask) else { return Ok(None) };
+impl FixTester<'_, '_> {
+    fn find_fix(&mut self, flaw: &Risk, problem: &Problem) -> Result<Option<Fix>, Failed> {
+        let Some(kind) = worst_fault_kind(flaw, self.ask) else { return Ok(None) };
         let document = scenario::document(self.plan);
         // No change to a workload outlasts a loss of quorum, so its fix builds on the control plane's.
         let base = self.quorum_fix.clone().filter(|_| flaw.control_plane);
         let (mut changes, mut changed) = base.unwrap_or_else(|| (Vec::new(), self.plan.clone()));
-        for _ in 0..STEPS_MAX {
-            let remedy = Survey::new(&changed).remedy(problem.subject.workload(), &problem.causes);
+        for _ in 0..MAX_REMEDIES_PER_FIX {
+            let remedy = ScenarioIndex::new(&changed).remedy(problem.subject.workload(), &problem.causes);
             let Some(step) = std::iter::once(remedy.standard).chain(remedy.alternatives).find(|it| !it.is_empty())
             else {
                 break;
@@ -157,16 +157,16 @@ impl Tester<'_, '_> {
                 if self.results.len() == CANDIDATES_MAX {
                     break;
                 }
-                (self.work.progress)(progress::FIXES, self.results.len() as u64, 0);
+                (self.work.progress)(progress::FIXES_STAGE, self.results.len() as u64, 0);
                 let ask = match flaw.needs_sampling {
                     true => {
                         Ask { faults: 1, kinds: vec![kind], statics: false, faults_per_hour: None, ..self.ask.clone() }
                     }
-                    false => Ask { laws: self.ask.laws.clone(), ..quick(vec![kind]) },
+                    false => Ask { laws: self.ask.laws.clone(), ..quick_proof_options(vec![kind]) },
                 };
-                let found = match flaws_only(&changed, &ask, self.work) {
+                let found = match find_flaws(&changed, &ask, self.work) {
                     Err(Failed::Broken { never_healthy: true, .. }) => None,
-                    proof => Some(proof?).filter(is_enumerated).map(|proof| proof.risks.flaws),
+                    proof => Some(proof?).filter(is_fully_enumerated).map(|proof| proof.risks.flaws),
                 };
                 self.results.insert(key.clone(), found);
             }
@@ -177,7 +177,7 @@ impl Tester<'_, '_> {
                     == (&flaw.example.invariant, &flaw.example.workload, flaw.control_plane)
             };
             if !remaining.iter().any(is_same) {
-                let description = remedies::summary(&changes);
+                let description = remedies::summarize_changes(&changes);
                 if flaw.example.invariant == laws::ETCD_QUORUM {
                     self.quorum_fix = Some((changes, changed));
                 }
@@ -189,31 +189,37 @@ impl Tester<'_, '_> {
 }
 
 /// The fault kind in the worst run of a flaw (avoidable harm from a fault).
-pub(super) fn worst_kind(flaw: &Risk, ask: &Ask) -> Option<&'static FaultEntry> {
+pub(super) fn worst_fault_kind(flaw: &Risk, ask: &Ask) -> Option<&'static FaultEntry> {
     let (_, name) = flaw.example.faults.first()?.iter().find(|(key, _)| key == "kind")?;
     ask.kinds.iter().copied().find(|kind| kind.entry.name == name.trim_matches('"'))
 }
 
 /// The options of a proof that enumerates these kinds and samples only a few seeds.
-pub(super) fn quick(kinds: Vec<&'static FaultEntry>) -> Ask {
+pub(super) fn quick_proof_options(kinds: Vec<&'static FaultEntry>) -> Ask {
     Ask { kinds, seeds: QUICK_SEEDS, statics: false, ..Ask::default() }
 }
 
 /// Whether a proof has injected a fault at all its injection points.
-fn is_enumerated(proof: &Proof) -> bool {
+fn is_fully_enumerated(proof: &Proof) -> bool {
     proof.stages.get(1).is_some_and(|stage| stage.complete)
 }
 
 /// Runs a proof inside a larger search, without progress reports, journal or counterexample, and without measuring when
 /// the upgrade is vulnerable.
-pub(super) fn flaws_only(plan: &Scenario, ask: &Ask, outer: &Work<'_>) -> Result<Proof, Failed> {
+pub(super) fn find_flaws(plan: &Scenario, ask: &Ask, outer: &Work<'_>) -> Result<Proof, Failed> {
     let Work { jobs, stop, over, .. } = *outer;
     let mut work = Work { jobs, progress: &|_, _, _| {}, stop, over, journal: &mut NoJournal };
-    search::search(plan, ask, Manner::default(), Depth::Flaws, &mut work)
+    search::search(plan, ask, Manner::default(), AnalysisDepth::Flaws, &mut work)
 }
 
 /// The problems behind the flaws (avoidable harm from faults) of a proof.
-pub(super) fn problems(plan: &Scenario, ask: &Ask, proof: &Proof, stop: &AtomicBool) -> Result<Vec<Problem>, Failed> {
-    let all = caught(search::ENUMERATED_SEED, Vec::new, || diagnose_all(plan, ask, &proof.risks.flaws, Some(stop)))?;
+pub(super) fn diagnose_flaws(
+    plan: &Scenario,
+    ask: &Ask,
+    proof: &Proof,
+    stop: &AtomicBool,
+) -> Result<Vec<Problem>, Failed> {
+    let all =
+        catch_failure(search::ENUMERATED_SEED, Vec::new, || diagnose_all(plan, ask, &proof.risks.flaws, Some(stop)))?;
     Ok(all.into_iter().flatten().collect())
 }

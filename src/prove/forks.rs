@@ -3,30 +3,30 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::alike::{Classes, Lot, Moment, Reach};
-use super::batch::{Failed, caught};
+use super::alike::{EquivalenceClasses, InjectionPoint, Reach, Selection};
+use super::batch::{Failed, catch_failure};
 use super::classify::Classifier;
-use super::drawn::nanos;
-use super::instants::{BESIDE, Instants};
+use super::drawn::to_nanos;
+use super::fault_order::FaultPass;
+use super::instants::{CHANGE_OFFSET, Instants};
 use super::placement::Aimed;
-use super::worst::Round;
 use crate::base::{Span, Time};
 use crate::fault::{FaultSpec, Trigger};
 use crate::observe::handovers::HandoverKind;
 use crate::scenario::Scenario;
-use crate::sim::{self, Begun, Calm, Grain, Held, Outcome, Simulation, Watch};
+use crate::sim::{self, Begun, Calm, Granularity, Held, Outcome, Simulation, Watch};
 use crate::world::messages::fact::StepPhase;
 
 /// The most forks in a batch. Each keeps a copy of the simulation in memory.
-const COPIES: usize = 48;
+const MAX_FORKS_PER_BATCH: usize = 48;
 /// The most fault injections that are enumerated exhaustively. Beyond that, only every n-th injection point is used,
 /// and the report says so.
 pub const WHOLE: u64 = 400_000;
 /// The most fault injections that are enumerated when equivalence classes reduce the number of runs.
-const LOOKED_AT: u64 = 100_000_000;
+const MAX_CLASSIFIED_INJECTIONS: u64 = 100_000_000;
 
 /// The inputs that all single-fault runs share.
-pub(super) struct Ground<'a> {
+pub(super) struct SingleFaultContext<'a> {
     /// The scenario, with the objective for one fault.
     pub(super) plan: &'a Scenario,
     pub(super) classifier: &'a Classifier,
@@ -43,26 +43,29 @@ pub(super) struct Ground<'a> {
     pub(super) calm: Option<Calm>,
 }
 
-impl<'a> Ground<'a> {
+impl<'a> SingleFaultContext<'a> {
     /// Runs the scenario without faults to find its injection points.
-    pub(super) fn survey(
+    pub(super) fn from_fault_free_run(
         (plan, classifier): (&'a Scenario, &'a Classifier),
         seed: u64,
         (aimed, reach): (&'a [Aimed], Reach),
         stop: &AtomicBool,
-    ) -> Result<Ground<'a>, Failed> {
+    ) -> Result<SingleFaultContext<'a>, Failed> {
         let watch = Watch { stop: Some(stop), ..Watch::default() };
-        let ran = caught(seed, Vec::new, || sim::run(plan, seed, Watch { trace: true, ..watch }))?;
-        let activities = activities(&ran.outcome);
+        let ran = catch_failure(seed, Vec::new, || sim::run(plan, seed, Watch { trace: true, ..watch }))?;
+        let activities = critical_periods(&ran.outcome);
         let instants = ran.trace.map(|trace| Instants::of(&ran.outcome, &trace)).unwrap_or_default();
         let all = instants.count() * aimed.len() as u64;
-        let grain = if all > WHOLE { Grain::Apps } else { Grain::Machines };
+        let grain = if all > WHOLE { Granularity::Apps } else { Granularity::Machines };
         let (most, calm) = match reach {
             Reach::Every => (WHOLE, None),
-            Reach::Classes => (LOOKED_AT, caught(seed, Vec::new, || Calm::with(plan, seed, grain, watch))?),
+            Reach::Classes => (
+                MAX_CLASSIFIED_INJECTIONS,
+                catch_failure(seed, Vec::new, || Calm::with_granularity(plan, seed, grain, watch))?,
+            ),
         };
         let faults = aimed.iter().map(|one| one.when(Trigger::At(Time::ZERO))).collect();
-        Ok(Ground {
+        Ok(SingleFaultContext {
             plan,
             classifier,
             seed,
@@ -75,22 +78,22 @@ impl<'a> Ground<'a> {
         })
     }
 
-    pub(super) fn fault(&self, placed: &Placed) -> FaultSpec {
+    pub(super) fn fault_spec(&self, placed: &Injection) -> FaultSpec {
         FaultSpec { trigger: placed.1, ..self.faults[placed.0].clone() }
     }
 
     /// The approximate number of fault injections that will be enumerated.
-    pub(super) fn placements(&self) -> u64 {
+    pub(super) fn injection_count(&self) -> u64 {
         self.instants.count() / self.every * self.aimed.len() as u64
     }
 }
 
-fn activities(outcome: &Outcome) -> Vec<(&'static str, Vec<(Time, Time)>)> {
+fn critical_periods(outcome: &Outcome) -> Vec<(&'static str, Vec<(Time, Time)>)> {
     let handovers = |kind| {
         let all = outcome.impact.handovers.iter().filter(|handover| handover.kind == kind);
         all.map(|handover| (handover.from, handover.to)).collect()
     };
-    let time = |seconds| Time::from_nanos(nanos(seconds));
+    let time = |seconds| Time::from_nanos(to_nanos(seconds));
     let drains = outcome.upgrade.steps.iter().filter(|step| step.phase == StepPhase::Draining.name());
     vec![
         ("API server restarts", handovers(HandoverKind::ApiReconnection)),
@@ -100,7 +103,7 @@ fn activities(outcome: &Outcome) -> Vec<(&'static str, Vec<(Time, Time)>)> {
 }
 
 /// One fault injection: the index of the fault and its trigger.
-pub(super) struct Placed(usize, Trigger);
+pub(super) struct Injection(usize, Trigger);
 
 /// A copy of the fault-free run, paused just before an injection point, and the faults to inject there.
 pub(super) struct Fork {
@@ -112,39 +115,39 @@ pub(super) struct Fork {
     /// order of simultaneous events.
     armed: u64,
     /// The injections that represent their equivalence classes.
-    standing: Vec<Placed>,
+    standing: Vec<Injection>,
     /// The injections that were sampled to cross-check early stopping and the skipping of equivalent injections.
-    sample: Vec<Placed>,
+    sample: Vec<Injection>,
 }
 
 /// A fork and one of the faults to inject into it.
-pub(super) type Branch<'f> = (&'f Fork, &'f Placed);
+pub(super) type ForkInjection<'f> = (&'f Fork, &'f Injection);
 
 impl Fork {
-    pub(super) fn standing(&self) -> impl Iterator<Item = Branch<'_>> {
+    pub(super) fn representatives(&self) -> impl Iterator<Item = ForkInjection<'_>> {
         self.standing.iter().map(move |placed| (self, placed))
     }
 
-    pub(super) fn sample(&self) -> impl Iterator<Item = Branch<'_>> {
+    pub(super) fn cross_checks(&self) -> impl Iterator<Item = ForkInjection<'_>> {
         self.sample.iter().map(move |placed| (self, placed))
     }
 
     /// A key that identifies the resulting run. Phases that start together give several triggers for the same run.
-    pub(super) const fn key(&self, placed: &Placed) -> (u64, usize) {
+    pub(super) const fn run_key(&self, placed: &Injection) -> (u64, usize) {
         (self.moment, placed.0)
     }
 
     /// Clones the paused run and adds this fault.
-    pub(super) fn branch(&self, fault: &FaultSpec) -> Simulation {
+    pub(super) fn with_fault(&self, fault: &FaultSpec) -> Simulation {
         let mut run = self.held.clone();
-        run.add_fault_as_of(self.armed, fault.clone(), self.at);
+        run.add_backdated_fault(self.armed, fault.clone(), self.at);
         run
     }
 }
 
 /// An injection point that the fault-free run has yet to reach.
 #[derive(Clone, Copy)]
-enum Due {
+enum PendingPoint {
     /// Just before or after a leader or endpoint change, given by its index.
     Change(usize),
     /// The start, middle or end of a phase.
@@ -152,14 +155,14 @@ enum Due {
 }
 
 /// Advances the fault-free run and yields its forks in batches.
-pub(super) struct Forks<'a> {
-    ground: &'a Ground<'a>,
-    classes: Classes,
+pub(super) struct ForkGenerator<'a> {
+    ground: &'a SingleFaultContext<'a>,
+    classes: EquivalenceClasses,
     /// For each fault, whether it is injected in this pass.
     taken: Vec<bool>,
     run: Simulation,
     /// The known future injection points, by time and then by scheduling order.
-    due: BTreeMap<(Time, u64), Vec<Due>>,
+    due: BTreeMap<(Time, u64), Vec<PendingPoint>>,
     /// The number of scheduled events at the start of the run, when faults with a fixed time are scheduled.
     at_start: u64,
     moment: u64,
@@ -168,27 +171,32 @@ pub(super) struct Forks<'a> {
     pub(super) left_out: u64,
 }
 
-impl<'a> Forks<'a> {
-    pub(super) fn new(ground: &'a Ground<'a>, reach: Reach, round: Round) -> Result<Forks<'a>, Failed> {
-        let mut run = caught(ground.seed, Vec::new, || Simulation::new(ground.plan, ground.seed, false))?;
-        let classes = Classes::new(reach, ground.aimed, &ground.plan.spec, ground.seed, ground.placements());
-        let at_start = run.scheduled();
+impl<'a> ForkGenerator<'a> {
+    pub(super) fn new(
+        ground: &'a SingleFaultContext<'a>,
+        reach: Reach,
+        round: FaultPass,
+    ) -> Result<ForkGenerator<'a>, Failed> {
+        let mut run = catch_failure(ground.seed, Vec::new, || Simulation::new(ground.plan, ground.seed, false))?;
+        let classes =
+            EquivalenceClasses::new(reach, ground.aimed, &ground.plan.spec, ground.seed, ground.injection_count());
+        let at_start = run.scheduled_events();
         let changes = ground.instants.changes.iter().enumerate();
-        let due = changes.map(|(place, at)| ((*at, at_start), vec![Due::Change(place)])).collect();
-        let taken = ground.aimed.iter().map(|aimed| round.has(aimed.kind)).collect();
-        Ok(Forks { ground, classes, taken, run, due, at_start, moment: 0, placed: 0, left_out: 0 })
+        let due = changes.map(|(place, at)| ((*at, at_start), vec![PendingPoint::Change(place)])).collect();
+        let taken = ground.aimed.iter().map(|aimed| round.includes(aimed.kind)).collect();
+        Ok(ForkGenerator { ground, classes, taken, run, due, at_start, moment: 0, placed: 0, left_out: 0 })
     }
 
     /// The next forks, until they hold `size` representative injections or the search is cancelled. `None` when there
     /// are no more.
     pub(super) fn next_batch(&mut self, size: usize, stop: &AtomicBool) -> Result<Option<Vec<Fork>>, Failed> {
         let (mut batch, mut standing) = (Vec::new(), 0);
-        while batch.len() < COPIES && standing < size && !stop.load(Ordering::Relaxed) {
+        while batch.len() < MAX_FORKS_PER_BATCH && standing < size && !stop.load(Ordering::Relaxed) {
             let until = self.due.first_key_value().map_or(Time::NEVER, |((at, _), _)| *at);
-            let fork = match caught(self.ground.seed, Vec::new, || self.run.advance(self.ground.plan, until))? {
+            let fork = match catch_failure(self.ground.seed, Vec::new, || self.run.advance(self.ground.plan, until))? {
                 Held::Ended => return Ok((!batch.is_empty()).then_some(batch)),
                 Held::Moment => self.due.pop_first().and_then(|(when, due)| self.fork(when, &due)),
-                Held::Phases(begun) => self.begin(&begun),
+                Held::Phases(begun) => self.on_phases_started(&begun),
             };
             standing += fork.as_ref().map_or(0, |fork| fork.standing.len());
             batch.extend(fork);
@@ -197,37 +205,39 @@ impl<'a> Forks<'a> {
     }
 
     /// Forks at the start of these phases, and schedules their later injection points.
-    fn begin(&mut self, phases: &[Begun]) -> Option<Fork> {
-        let (scheduled, mut starts) = (self.run.scheduled(), Vec::new());
+    fn on_phases_started(&mut self, phases: &[Begun]) -> Option<Fork> {
+        let (scheduled, mut starts) = (self.run.scheduled_events(), Vec::new());
         for &begun in phases {
             // A phase that no trigger can name is addressed by time. Delay its fault slightly, or it would fire before
             // the phase starts.
-            let (armed, least) = if begun.unit.is_some() { (scheduled, Span::ZERO) } else { (self.at_start, BESIDE) };
+            let (armed, least) =
+                if begun.unit.is_some() { (scheduled, Span::ZERO) } else { (self.at_start, CHANGE_OFFSET) };
             for (part, offset) in self.ground.instants.offsets.get(begun.index).into_iter().flatten().enumerate() {
                 let due = match least.max(*offset) {
                     Span::ZERO => &mut starts,
                     later => self.due.entry((begun.at + later, armed)).or_default(),
                 };
-                due.push(Due::Phase { begun, part });
+                due.push(PendingPoint::Phase { begun, part });
             }
         }
         self.fork((self.run.now(), scheduled), &starts)
     }
 
     /// Forks the run in its current state. `None` if all injections here are skipped.
-    fn fork(&mut self, (at, armed): (Time, u64), due: &[Due]) -> Option<Fork> {
+    fn fork(&mut self, (at, armed): (Time, u64), due: &[PendingPoint]) -> Option<Fork> {
         let (ground, first) = (self.ground, self.moment);
         self.moment += due.len() as u64;
         let taken = (first..).zip(due).filter(|(number, _)| number.is_multiple_of(ground.every));
-        let (triggers, moments): (Vec<_>, Vec<_>) = taken.map(|(_, due)| due.told(at, &ground.instants)).unzip();
+        let (triggers, moments): (Vec<_>, Vec<_>) =
+            taken.map(|(_, due)| due.trigger_and_point(at, &ground.instants)).unzip();
         let (mut standing, mut sample) = (Vec::new(), Vec::new());
-        for (trigger, lots) in triggers.into_iter().zip(self.classes.lots(&self.run, &moments)) {
+        for (trigger, lots) in triggers.into_iter().zip(self.classes.select(&self.run, &moments)) {
             for (aimed, lot) in lots.into_iter().enumerate().filter(|(aimed, _)| self.taken[*aimed]) {
                 self.placed += 1;
                 match lot {
-                    Lot::Stands => standing.push(Placed(aimed, trigger)),
-                    Lot::Checks => sample.push(Placed(aimed, trigger)),
-                    Lot::Alike => self.left_out += 1,
+                    Selection::Stands => standing.push(Injection(aimed, trigger)),
+                    Selection::Checks => sample.push(Injection(aimed, trigger)),
+                    Selection::Alike => self.left_out += 1,
                 }
             }
         }
@@ -236,16 +246,19 @@ impl<'a> Forks<'a> {
     }
 }
 
-impl Due {
+impl PendingPoint {
     /// The scenario trigger for this injection point, and the properties by which it is classified.
-    fn told<'m>(&'m self, at: Time, instants: &'m Instants) -> (Trigger, Moment<'m>) {
+    fn trigger_and_point<'m>(&'m self, at: Time, instants: &'m Instants) -> (Trigger, InjectionPoint<'m>) {
         match self {
-            Due::Change(place) => {
-                (Trigger::At(at), Moment { begun: None, part: 0, beside: instants.beside.get(*place) })
+            PendingPoint::Change(place) => {
+                (Trigger::At(at), InjectionPoint { begun: None, part: 0, beside: instants.beside.get(*place) })
             }
-            Due::Phase { begun, part } => {
+            PendingPoint::Phase { begun, part } => {
                 let of = |unit| Trigger::Phase { unit, phase: begun.phase, offset: at.since(begun.at) };
-                (begun.unit.map_or(Trigger::At(at), of), Moment { begun: Some(begun), part: *part, beside: None })
+                (
+                    begun.unit.map_or(Trigger::At(at), of),
+                    InjectionPoint { begun: Some(begun), part: *part, beside: None },
+                )
             }
         }
     }
@@ -257,19 +270,21 @@ mod tests {
     use crate::scenario::{self, shipped};
 
     #[test]
-    fn a_branch_is_the_run_that_had_its_fault_from_the_start() {
+    fn a_forked_run_equals_the_run_that_had_its_fault_from_the_start() {
         let plan = scenario::parse("book.toml", shipped::find("book-ch18").unwrap().text, &[], None).unwrap();
         let kinds = super::super::ask::kinds(&["orchestrator-crash".to_owned()]).unwrap();
         let (aimed, classifier, stop) =
             (Aimed::all(&kinds, &plan.spec), Classifier::new(&plan, 1), AtomicBool::new(false));
-        let ground = Ground::survey((&plan, &classifier), 1, (&aimed, Reach::Every), &stop).unwrap();
-        let mut forks = Forks::new(&ground, Reach::Every, Round::All).unwrap();
+        let ground =
+            SingleFaultContext::from_fault_free_run((&plan, &classifier), 1, (&aimed, Reach::Every), &stop).unwrap();
+        let mut forks = ForkGenerator::new(&ground, Reach::Every, FaultPass::All).unwrap();
         while let Some(batch) = forks.next_batch(usize::MAX, &stop).unwrap() {
-            for (fork, placed) in batch.iter().flat_map(Fork::standing) {
+            for (fork, placed) in batch.iter().flat_map(Fork::representatives) {
                 let mut own = plan.clone();
-                own.faults.push(ground.fault(placed));
+                own.faults.push(ground.fault_spec(placed));
                 let whole = sim::run(&own, 1, Watch::default()).unwrap().outcome;
-                let branch = fork.branch(&ground.fault(placed)).complete(&plan, Watch::default()).unwrap().outcome;
+                let branch =
+                    fork.with_fault(&ground.fault_spec(placed)).complete(&plan, Watch::default()).unwrap().outcome;
                 assert_eq!(branch.digest, whole.digest, "{:?}", placed.1);
             }
         }

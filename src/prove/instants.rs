@@ -10,9 +10,9 @@ use crate::world::ids::PodId;
 use crate::world::messages::fact::Fact;
 
 /// How long before and after a leader or endpoint change a fault is injected.
-pub(super) const BESIDE: Span = Span::millis(1);
+pub(super) const CHANGE_OFFSET: Span = Span::millis(1);
 /// A phase shorter than this gets an injection point only at its start.
-const SHORT: Span = Span::millis(100);
+const MIN_SPLIT_PHASE_LENGTH: Span = Span::millis(100);
 
 /// The leader and endpoint changes next to an injection point.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -46,14 +46,14 @@ impl Instants {
         let nanos = |seconds: f64| (seconds * 1e9).round() as u64;
         let steps = &outcome.upgrade.steps;
         let offsets = steps.iter().map(|step| match step.end_s {
-            Some(end) => within(Span::nanos(nanos(end).saturating_sub(nanos(step.start_s)))),
+            Some(end) => phase_offsets(Span::nanos(nanos(end).saturating_sub(nanos(step.start_s)))),
             None => vec![Span::ZERO],
         });
         let from = steps.first().map_or(0, |step| nanos(step.start_s));
         let ends = steps.iter().map(|step| nanos(step.end_s.unwrap_or(step.start_s)));
         let to = ends.max().unwrap_or(from).max(from);
         let during = (Time::from_nanos(from), Time::from_nanos(to));
-        let (changes, beside) = changes(trace, during).into_iter().unzip();
+        let (changes, beside) = points_around_changes(trace, during).into_iter().unzip();
         Instants { offsets: offsets.collect(), changes, beside, during }
     }
 
@@ -64,19 +64,19 @@ impl Instants {
 }
 
 /// The offsets of the start, middle and end of a phase of this length, in whole milliseconds.
-fn within(length: Span) -> Vec<Span> {
-    if length < SHORT {
+fn phase_offsets(length: Span) -> Vec<Span> {
+    if length < MIN_SPLIT_PHASE_LENGTH {
         return vec![Span::ZERO];
     }
     let millis = length.as_nanos() / 1_000_000;
     vec![Span::ZERO, Span::millis(millis / 2), Span::millis(millis.saturating_sub(1))]
 }
 
-fn changes(trace: &Trace, during: (Time, Time)) -> BTreeMap<Time, Beside> {
+fn points_around_changes(trace: &Trace, during: (Time, Time)) -> BTreeMap<Time, Beside> {
     let millis = |at: Time| Time::from_nanos(at.nanos() / 1_000_000 * 1_000_000);
     let beside = |at: Time| {
         let at = millis(at);
-        [at.since(Time::ZERO + BESIDE), at.since(Time::ZERO) + BESIDE].map(|span| Time::ZERO + span)
+        [at.since(Time::ZERO + CHANGE_OFFSET), at.since(Time::ZERO) + CHANGE_OFFSET].map(|span| Time::ZERO + span)
     };
     let mut all: BTreeMap<Time, Beside> = BTreeMap::new();
     for record in trace.records.iter().filter(|record| (during.0..=during.1).contains(&record.at)) {
@@ -102,8 +102,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_phase_has_three_moments_and_a_short_one_only_its_start() {
-        assert_eq!(within(Span::secs(10)), [Span::ZERO, Span::secs(5), Span::millis(9_999)]);
-        assert_eq!(within(Span::millis(20)), [Span::ZERO]);
+    fn a_long_phase_has_three_injection_points_and_a_short_phase_has_one() {
+        assert_eq!(phase_offsets(Span::secs(10)), [Span::ZERO, Span::secs(5), Span::millis(9_999)]);
+        assert_eq!(phase_offsets(Span::millis(20)), [Span::ZERO]);
     }
 }

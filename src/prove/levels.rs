@@ -4,11 +4,11 @@ use serde::Serialize;
 
 use super::report::{Method, Proof, Stage};
 use super::risk::Risk;
-use super::search::plural;
+use super::search::count_phrase;
 use crate::sim::outcome::Verdict;
 
 /// Reports always list the verdicts for up to this number of faults, even if they were not requested.
-const ALWAYS_LISTED: u32 = 2;
+const ALWAYS_LISTED_FAULTS: u32 = 2;
 
 /// The verdict for one number of injected faults.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -27,11 +27,11 @@ pub struct Level {
 }
 
 /// The verdict for each number of faults. All other fields of `proof` must be final.
-pub(super) fn levels(proof: &Proof) -> Vec<Level> {
-    (0..=proof.scope.faults.max(ALWAYS_LISTED)).map(|faults| level(proof, faults)).collect()
+pub(super) fn verdicts_by_fault_count(proof: &Proof) -> Vec<Level> {
+    (0..=proof.scope.faults.max(ALWAYS_LISTED_FAULTS)).map(|faults| verdict_for_fault_count(proof, faults)).collect()
 }
 
-fn level(proof: &Proof, faults: u32) -> Level {
+fn verdict_for_fault_count(proof: &Proof, faults: u32) -> Level {
     let stages: Vec<&Stage> = proof.stages.iter().filter(|stage| stage.faults == faults).collect();
     let is_reduced = |stage: &&Stage| match stage.firsts {
         Some(_) => !proof.scope.every_placement,
@@ -51,14 +51,14 @@ fn level(proof: &Proof, faults: u32) -> Level {
         None if faults > proof.scope.faults => format!("not tested (use --faults {faults})"),
         None if proof.verdict == Verdict::Refuted => "not tested, because fewer faults refute the plan".to_owned(),
         None => "not tested".to_owned(),
-        Some(verdict) if faults == 0 => without_faults(proof, verdict, &stages),
-        Some(verdict) => with_faults(proof, verdict, faults),
+        Some(verdict) if faults == 0 => fault_free_summary(proof, verdict, &stages),
+        Some(verdict) => summary_with_faults(proof, verdict, faults),
     };
     let runs = stages.iter().fold(0_u64, |runs, stage| runs.saturating_add(stage.tally.runs));
     Level { faults, verdict, summary, runs, reduced: stages.iter().any(is_reduced) }
 }
 
-fn without_faults(proof: &Proof, verdict: Verdict, stages: &[&Stage]) -> String {
+fn fault_free_summary(proof: &Proof, verdict: Verdict, stages: &[&Stage]) -> String {
     let is_lossless = stages.iter().all(|stage| stage.tally.lost_max == 0 && stage.tally.exposed_max == 0);
     let has_clients = proof.caveats.coverage.with_clients > 0;
     match verdict {
@@ -70,10 +70,10 @@ fn without_faults(proof: &Proof, verdict: Verdict, stages: &[&Stage]) -> String 
     .to_owned()
 }
 
-fn with_faults(proof: &Proof, verdict: Verdict, faults: u32) -> String {
+fn summary_with_faults(proof: &Proof, verdict: Verdict, faults: u32) -> String {
     let count = |risks: &[Risk]| risks.iter().filter(|risk| risk.faults == faults).count() as u32;
     let (flaws, residual) = (count(&proof.risks.flaws), count(&proof.risks.residual_risks));
-    let found = format!("{}, {}", plural(flaws, "flaw"), plural(residual, "residual risk"));
+    let found = format!("{}, {}", count_phrase(flaws, "flaw"), count_phrase(residual, "residual risk"));
     match verdict {
         Verdict::Refuted if flaws == 0 && proof.caveats.strict => format!("{found}, which --strict rejects"),
         Verdict::Undecided => format!("{found}, but not proven"),

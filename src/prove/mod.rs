@@ -21,6 +21,7 @@ pub mod counterexample;
 pub mod drawn;
 mod edit;
 pub mod explain;
+mod fault_order;
 mod findings;
 mod flaws;
 mod forks;
@@ -51,7 +52,6 @@ mod unavoidable;
 mod violations;
 pub mod weighing;
 mod windows;
-mod worst;
 
 pub use alike::{Manner, Part, Reach};
 pub use ask::{Ask, UnknownKind, UnknownLaw};

@@ -30,7 +30,7 @@ pub struct Term {
 const RETRY_JITTER_TENTHS: u64 = 22;
 
 /// The maximum of a distribution, or its 99.9999th percentile if it is unbounded.
-fn most(dist: &Dist) -> Span {
+fn upper_bound(dist: &Dist) -> Span {
     dist.max().unwrap_or_else(|| dist.quantile(Ratio::from_ppm(999_999)))
 }
 
@@ -48,7 +48,7 @@ pub fn terms(scenario: &Scenario) -> Vec<Term> {
         .proxy_min_sync
         .unwrap_or_else(|| versions.iter().map(|version| version.proxy_min_sync).max().unwrap_or_default());
     let dead_api = if versions.iter().all(|version| version.http2_ping) { PING_FINDS_DEAD } else { TCP_GIVES_UP };
-    let writes = (most(&timings.reconcile) + most(&timings.watch) + most(&timings.network)) * 3;
+    let writes = (upper_bound(&timings.reconcile) + upper_bound(&timings.watch) + upper_bound(&timings.network)) * 3;
     vec![
         term(
             "lease fail-over",
@@ -57,7 +57,7 @@ pub fn terms(scenario: &Scenario) -> Vec<Term> {
         ),
         term(
             "cache sync",
-            most(&controllers.cache_sync),
+            upper_bound(&controllers.cache_sync),
             "time for a new kube-controller-manager leader to sync its informer caches",
         ),
         term("node grace", grace, "--node-monitor-grace-period"),
@@ -68,7 +68,11 @@ pub fn terms(scenario: &Scenario) -> Vec<Term> {
             "time to update the Node condition, the pod conditions and the EndpointSlices, each with one write, \
              watch and reconcile",
         ),
-        term("proxy gate", gate + most(&timings.proxy_sync), "kube-proxy --iptables-min-sync-period, plus one sync"),
+        term(
+            "proxy gate",
+            gate + upper_bound(&timings.proxy_sync),
+            "kube-proxy --iptables-min-sync-period, plus one sync",
+        ),
         term(
             "dead API connection",
             dead_api,
@@ -77,7 +81,7 @@ pub fn terms(scenario: &Scenario) -> Vec<Term> {
         ),
         term(
             "kept connections",
-            kept_for(spec),
+            dead_connection_timeout(spec),
             "time for clients' keep-alive connections to the failed node to time out (tcp_retries2 = 15)",
         ),
         term(
@@ -89,7 +93,7 @@ pub fn terms(scenario: &Scenario) -> Vec<Term> {
 }
 
 /// The longest time that clients keep a connection open to a failed node.
-pub(super) fn kept_for(spec: &Spec) -> Span {
+pub(super) fn dead_connection_timeout(spec: &Spec) -> Span {
     let kept = |group: &GroupSpec| match group.connections {
         Connections::New => Span::ZERO,
         Connections::KeptAlive { .. } | Connections::LastUsed | Connections::Stream { .. } => TCP_GIVES_UP,

@@ -7,13 +7,13 @@
 
 use std::sync::atomic::AtomicBool;
 
-use super::alike::{Classes, Lot, Moment, Reach};
-use super::batch::{Crew, Failed, Ran, added, caught, in_time};
+use super::alike::{EquivalenceClasses, InjectionPoint, Reach, Selection};
+use super::batch::{BatchRunner, Failed, RunResult, aggregate_runs, catch_failure, none_if_timed_out};
 use super::classify::Classifier;
 use super::placement::Aimed;
 use super::progress;
-use super::singles::seen;
-use super::tally::{Batch, Sum, Tally};
+use super::singles::simulate_fork;
+use super::tally::{BatchResult, Sum, Tally};
 use crate::base::{Name, Time};
 use crate::engine::Draws;
 use crate::fault::{FaultSpec, Trigger};
@@ -21,9 +21,9 @@ use crate::scenario::Scenario;
 use crate::sim::{Begun, Calm, Held, Simulation};
 
 /// The number of first faults in a batch. Each is combined with all its second faults.
-const BATCH: usize = 16;
+const FIRST_FAULTS_PER_BATCH: usize = 16;
 /// One in this many pairs, sampled uniformly, is run to the end as a cross-check of early stopping.
-const CHECKED: u64 = 64;
+const CROSS_CHECK_ONE_IN: u64 = 64;
 
 /// The result of enumerating pairs of faults.
 #[derive(Clone, Debug)]
@@ -48,59 +48,59 @@ impl Pairs {
 }
 
 /// The first fault of a pair: the index of a paused run, the phase that has just started in it, and the fault's index.
-struct First {
+struct FirstFault {
     held: usize,
     begun: Begun,
     aimed: usize,
 }
 
 /// Enumerates pairs of faults. `plan` must have the objective for two faults.
-pub(super) fn pairs(
+pub(super) fn enumerate_pairs(
     plan: &Scenario,
     (seed, classifier): (u64, &Classifier),
     (aimed, reach): (&[Aimed], Reach),
-    crew: &mut Crew<'_, '_>,
+    crew: &mut BatchRunner<'_, '_>,
 ) -> Result<Pairs, Failed> {
     let calm = match reach {
-        Reach::Classes => caught(seed, Vec::new, || Calm::of(plan, seed))?,
+        Reach::Classes => catch_failure(seed, Vec::new, || Calm::of(plan, seed))?,
         Reach::Every => None,
     };
     let calm = calm.as_ref();
-    let mut classes = Classes::new(reach, aimed, &plan.spec, seed, u64::MAX);
-    let mut run = caught(seed, Vec::new, || Simulation::new(plan, seed, false))?;
+    let mut classes = EquivalenceClasses::new(reach, aimed, &plan.spec, seed, u64::MAX);
+    let mut run = catch_failure(seed, Vec::new, || Simulation::new(plan, seed, false))?;
     let (mut sum, mut number, mut complete, mut instants, mut firsts) = (Sum::default(), 0, true, 0, 0);
-    let mut waiting: (Vec<Simulation>, Vec<First>) = (Vec::new(), Vec::new());
+    let mut waiting: (Vec<Simulation>, Vec<FirstFault>) = (Vec::new(), Vec::new());
     loop {
-        let held = caught(seed, Vec::new, || run.advance(plan, Time::NEVER))?;
+        let held = catch_failure(seed, Vec::new, || run.advance(plan, Time::NEVER))?;
         let ended = !matches!(held, Held::Phases(_));
         if let Held::Phases(begun) = held {
             for begun in begun.into_iter().filter(|begun| begun.unit.is_some()) {
                 instants += 1;
-                let firsts = standing(&mut classes, &run, &begun);
+                let firsts = faults_to_inject(&mut classes, &run, &begun);
                 if !firsts.is_empty() {
                     waiting.0.push(run.clone());
                     let held = waiting.0.len() - 1;
-                    waiting.1.extend(firsts.into_iter().map(|aimed| First { held, begun, aimed }));
+                    waiting.1.extend(firsts.into_iter().map(|aimed| FirstFault { held, begun, aimed }));
                 }
             }
         }
-        while waiting.1.len() >= BATCH || ended && !waiting.1.is_empty() {
-            if crew.is_over() || sum.so_far().refuted > 0 {
+        while waiting.1.len() >= FIRST_FAULTS_PER_BATCH || ended && !waiting.1.is_empty() {
+            if crew.check_time_budget() || sum.so_far().refuted > 0 {
                 complete = false;
                 break;
             }
-            let batch: Vec<First> = waiting.1.drain(..BATCH.min(waiting.1.len())).collect();
+            let batch: Vec<FirstFault> = waiting.1.drain(..FIRST_FAULTS_PER_BATCH.min(waiting.1.len())).collect();
             firsts += batch.len() as u64;
-            crew.tell(progress::FAULT_PAIRS, sum.so_far().runs, 0);
+            crew.report_progress(progress::FAULT_PAIRS_STAGE, sum.so_far().runs, 0);
             let copies = &waiting.0;
-            let stop = crew.stop();
-            let tally = crew.batch((&format!("pairs/{number}"), 0), |crew| {
-                let ground = Ground { plan, seed, classifier, calm, aimed, reach, stop };
-                let all = |first: &First| ground.from(&copies[first.held], first);
-                let found = crew.side_by_side(&batch, all);
-                added(found.into_iter().flatten())
+            let stop = crew.stop_flag();
+            let tally = crew.run_or_load_batch((&format!("pairs/{number}"), 0), |crew| {
+                let ground = PairContext { plan, seed, classifier, calm, aimed, reach, stop };
+                let all = |first: &FirstFault| ground.run_pairs_with(&copies[first.held], first);
+                let found = crew.map_parallel(&batch, all);
+                aggregate_runs(found.into_iter().flatten())
             });
-            let Some(Batch { tally, .. }) = in_time(tally)? else {
+            let Some(BatchResult { tally, .. }) = none_if_timed_out(tally)? else {
                 complete = false;
                 break;
             };
@@ -117,18 +117,18 @@ pub(super) fn pairs(
 }
 
 /// The indices of the faults to inject at the start of this phase, without those skipped as equivalent.
-fn standing(classes: &mut Classes, run: &Simulation, begun: &Begun) -> Vec<usize> {
-    let lots = classes.lots(run, &[Moment { begun: Some(begun), part: 0, beside: None }]);
+fn faults_to_inject(classes: &mut EquivalenceClasses, run: &Simulation, begun: &Begun) -> Vec<usize> {
+    let lots = classes.select(run, &[InjectionPoint { begun: Some(begun), part: 0, beside: None }]);
     let lots = lots.into_iter().flatten().enumerate();
-    lots.filter(|(_, lot)| *lot != Lot::Alike).map(|(place, _)| place).collect()
+    lots.filter(|(_, lot)| *lot != Selection::Alike).map(|(place, _)| place).collect()
 }
 
-fn trigger(begun: &Begun) -> Option<Trigger> {
+fn phase_trigger(begun: &Begun) -> Option<Trigger> {
     begun.unit.map(|unit| Trigger::Phase { unit, phase: begun.phase, offset: crate::base::Span::ZERO })
 }
 
 /// The inputs that all runs with a pair of faults share.
-struct Ground<'a> {
+struct PairContext<'a> {
     plan: &'a Scenario,
     seed: u64,
     classifier: &'a Classifier,
@@ -139,28 +139,29 @@ struct Ground<'a> {
     stop: &'a AtomicBool,
 }
 
-impl Ground<'_> {
+impl PairContext<'_> {
     /// Runs all fault pairs that have this first fault.
-    fn from(&self, held: &Simulation, first: &First) -> Vec<Ran> {
-        let Some(trigger) = trigger(&first.begun) else { return Vec::new() };
+    fn run_pairs_with(&self, held: &Simulation, first: &FirstFault) -> Vec<RunResult> {
+        let Some(trigger) = phase_trigger(&first.begun) else { return Vec::new() };
         let one = (self.aimed[first.aimed].when(trigger), first.begun.at);
         let mut ran = Vec::new();
-        let done = caught(
+        let done = catch_failure(
             self.seed,
             || vec![one.0.keys(&self.plan.spec)],
             || {
                 let mut run = held.clone();
                 run.add_fault(one.0.clone(), Some(one.1));
-                let mut classes = Classes::new(self.reach, self.aimed, &self.plan.spec, self.seed, u64::MAX);
+                let mut classes = EquivalenceClasses::new(self.reach, self.aimed, &self.plan.spec, self.seed, u64::MAX);
                 // Simultaneous faults are paired only in catalog order, so that no pair runs twice.
-                let later = standing(&mut classes, &run, &first.begun).into_iter().filter(|place| *place > first.aimed);
+                let later =
+                    faults_to_inject(&mut classes, &run, &first.begun).into_iter().filter(|place| *place > first.aimed);
                 for second in later {
-                    ran.push(self.both(&run, &one, second, &first.begun));
+                    ran.push(self.run_pair(&run, &one, second, &first.begun));
                 }
                 while let Held::Phases(begun) = run.advance(self.plan, Time::NEVER)? {
                     for begun in begun.iter().filter(|begun| begun.unit.is_some()) {
-                        for second in standing(&mut classes, &run, begun) {
-                            ran.push(self.both(&run, &one, second, begun));
+                        for second in faults_to_inject(&mut classes, &run, begun) {
+                            ran.push(self.run_pair(&run, &one, second, begun));
                         }
                     }
                 }
@@ -174,23 +175,23 @@ impl Ground<'_> {
     }
 
     /// Whether this pair is sampled to run to the end, as a cross-check of early stopping.
-    fn checks(&self, at: Time, second: usize, begun: &Begun) -> bool {
+    fn is_cross_checked(&self, at: Time, second: usize, begun: &Begun) -> bool {
         let pair = Name::new("a check of pairs").part(at.nanos()).part(begun.at.nanos());
-        Draws::new(self.seed, 1).at(0, pair, second as u64).below(CHECKED) == 0
+        Draws::new(self.seed, 1).at(0, pair, second as u64).below(CROSS_CHECK_ONE_IN) == 0
     }
 
     /// Adds the second fault to a copy of `run`, which already has the first fault, and simulates the copy.
-    fn both(&self, run: &Simulation, (one, at): &(FaultSpec, Time), second: usize, begun: &Begun) -> Ran {
-        let Some(trigger) = trigger(begun) else { return Err(Failed::Stopped) };
+    fn run_pair(&self, run: &Simulation, (one, at): &(FaultSpec, Time), second: usize, begun: &Begun) -> RunResult {
+        let Some(trigger) = phase_trigger(begun) else { return Err(Failed::Stopped) };
         let other = self.aimed[second].when(trigger);
         let keys = || vec![one.keys(&self.plan.spec), other.keys(&self.plan.spec)];
-        let calm = self.calm.filter(|_| !self.checks(*at, second, begun));
+        let calm = self.calm.filter(|_| !self.is_cross_checked(*at, second, begun));
         let faults = [(one, *at), (&other, begun.at)];
         let branch = || {
             let mut run = run.clone();
             run.add_fault(other.clone(), Some(begun.at));
             run
         };
-        caught(self.seed, keys, || seen(branch, &faults, (self.plan, self.classifier), calm, self.stop))
+        catch_failure(self.seed, keys, || simulate_fork(branch, &faults, (self.plan, self.classifier), calm, self.stop))
     }
 }

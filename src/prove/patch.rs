@@ -47,14 +47,14 @@ use std::sync::atomic::Ordering;
 use serde::Serialize;
 
 use super::advise::{Advice, Came, Needed, Remains};
-use super::batch::{Crew, Failed, Work, caught};
-use super::review::{self, Review};
+use super::batch::{BatchRunner, Failed, Work, catch_failure};
+use super::review::{self, AssumptionReview};
 use super::search::ENUMERATED_SEED;
 use crate::base::ColdSort;
 #[cfg(feature = "cli")]
 use crate::base::Version;
 use crate::config::Setting;
-use crate::import::patch::{Draft, Outcome as Planned, Request, SCRIPT, draft, folder};
+use crate::import::patch::{ChangeRequest, Outcome as Planned, PatchDraft, SCRIPT, folder, plan_patches};
 use crate::import::{Files, Imported, Options, Unusable, import};
 use crate::scenario::{self, Scenario};
 use crate::sim::caveats::Caveats;
@@ -76,7 +76,7 @@ pub struct Patch {
     /// The workloads whose pods are replaced when the patch is applied, such as `Deployment shop/web`.
     pub restarts: Vec<String>,
     #[serde(skip)]
-    draft: Draft,
+    draft: PatchDraft,
 }
 
 /// A change that no patch can make.
@@ -142,27 +142,34 @@ impl Patch {
     /// # Errors
     /// If the files cannot be imported.
     pub fn new(advice: &Advice, scenario: &Scenario, files: &Files, options: &Options) -> Result<Patch, Unusable> {
-        let requests: Vec<Request> = advice.changes.iter().map(|change| request(change.path.clone(), change)).collect();
-        Ok(Patch::of_draft(advice, draft(files, options, scenario.spec.control_plane.from, &requests)?))
+        let requests: Vec<ChangeRequest> =
+            advice.changes.iter().map(|change| patch_request(change.path.clone(), change)).collect();
+        Ok(Patch::of_draft(advice, plan_patches(files, options, scenario.spec.control_plane.from, &requests)?))
     }
 
     /// Like [`Patch::new`], for files in which the workloads have other names. `path` translates a change's path.
     /// If the files cannot be imported, all changes are manual.
     #[cfg(feature = "cli")]
-    pub(crate) fn renamed(advice: &Advice, files: &Files, version: Version, path: impl Fn(&Needed) -> String) -> Patch {
-        let requests: Vec<Request> = advice.changes.iter().map(|change| request(path(change), change)).collect();
+    pub(crate) fn with_renamed_workloads(
+        advice: &Advice,
+        files: &Files,
+        version: Version,
+        path: impl Fn(&Needed) -> String,
+    ) -> Patch {
+        let requests: Vec<ChangeRequest> =
+            advice.changes.iter().map(|change| patch_request(path(change), change)).collect();
         let next = format!("{}.{}", version.major, version.minor.saturating_add(1));
         let options = Options { to: Some(next), ..Options::default() };
-        Patch::of_draft(advice, draft(files, &options, version, &requests).unwrap_or_default())
+        Patch::of_draft(advice, plan_patches(files, &options, version, &requests).unwrap_or_default())
     }
 
-    fn of_draft(advice: &Advice, draft: Draft) -> Patch {
+    fn of_draft(advice: &Advice, draft: PatchDraft) -> Patch {
         let (mut included, mut manual) = (Vec::new(), Vec::new());
         for (index, change) in advice.changes.iter().enumerate() {
             let instruction = match draft.outcomes.get(index) {
                 Some(Planned::Patched) => None,
                 Some(Planned::Manual(instruction)) => Some(instruction.clone()),
-                Some(Planned::Unknown) | None => Some(instruction(change, &advice.strategy)),
+                Some(Planned::Unknown) | None => Some(manual_instruction(change, &advice.strategy)),
             };
             let (path, value) = (change.path.clone(), change.value.clone());
             match instruction {
@@ -213,7 +220,7 @@ impl Patch {
     /// # Errors
     /// If a run is stopped or cannot finish.
     pub fn verify(&self, patched: &Scenario, seeds: u64, work: &mut Work<'_>) -> Result<Verified, Failed> {
-        let crew = Crew::new(work)?;
+        let crew = BatchRunner::new(work)?;
         let patch_only = Trial::of(patched, seeds, &crew)?;
         let sets: Vec<String> = self.manual.iter().map(|change| format!("{}={}", change.path, change.value)).collect();
         let complete =
@@ -224,20 +231,20 @@ impl Patch {
     }
 }
 
-fn request(path: String, change: &Needed) -> Request {
-    Request { path, value: change.value.clone() }
+fn patch_request(path: String, change: &Needed) -> ChangeRequest {
+    ChangeRequest { path, value: change.value.clone() }
 }
 
 /// The fields of one seed's outcome that are aggregated over all seeds.
-struct Sample {
+struct SeedResult {
     seed: u64,
     verdict: Verdict,
     figures: Came,
     affected: Vec<String>,
 }
 
-impl Sample {
-    fn of(seed: u64, outcome: Outcome) -> Sample {
+impl SeedResult {
+    fn of(seed: u64, outcome: Outcome) -> SeedResult {
         let figures = Came {
             lost: outcome.requests.lost,
             exposed_s: outcome.requests.exposed_s,
@@ -248,7 +255,7 @@ impl Sample {
         let by_app = outcome.requests.by_app.into_iter();
         let affected =
             by_app.filter(|(_, share)| share.lost > 0 || share.exposed_s > 0.0).map(|(name, _)| name).collect();
-        Sample { seed, verdict: outcome.verdict, figures, affected }
+        SeedResult { seed, verdict: outcome.verdict, figures, affected }
     }
 }
 
@@ -269,7 +276,7 @@ impl Trial {
 
     /// Simulates the scenario on `seeds` seeds. A cluster that never becomes healthy, for example because the new
     /// replicas do not fit, counts as refuted.
-    fn of(plan: &Scenario, seeds: u64, crew: &Crew<'_, '_>) -> Result<Trial, Failed> {
+    fn of(plan: &Scenario, seeds: u64, crew: &BatchRunner<'_, '_>) -> Result<Trial, Failed> {
         let seeds = seeds.max(1);
         match Trial::simulate(plan, seeds, crew) {
             Err(Failed::Broken { never_healthy: true, why, seed, .. }) => Ok(Trial {
@@ -285,26 +292,27 @@ impl Trial {
         }
     }
 
-    fn simulate(plan: &Scenario, seeds: u64, crew: &Crew<'_, '_>) -> Result<Trial, Failed> {
-        let (stop, over) = (crew.stop(), crew.over());
-        crew.tell("testing the patched manifests", 0, seeds);
+    fn simulate(plan: &Scenario, seeds: u64, crew: &BatchRunner<'_, '_>) -> Result<Trial, Failed> {
+        let (stop, over) = (crew.stop_flag(), crew.timeout_callback());
+        crew.report_progress("testing the patched manifests", 0, seeds);
         let watch = || Watch { stop: Some(stop), ..Watch::default() };
-        let review = caught(ENUMERATED_SEED, Vec::new, || Review::new(plan, ENUMERATED_SEED, Some(stop)))?;
-        let basis = review.basis(plan);
+        let review =
+            catch_failure(ENUMERATED_SEED, Vec::new, || AssumptionReview::new(plan, ENUMERATED_SEED, Some(stop)))?;
+        let basis = review.scenario_to_simulate(plan);
         let sample = |seed: &u64| match stop.load(Ordering::Relaxed) {
             true => Err(Failed::Stopped),
             false if *seed != ENUMERATED_SEED && over() => Ok(None),
-            false => caught(*seed, Vec::new, || sim::run_for(Needs::Totals, &basis, *seed, watch()))
-                .map(|it| Some(Sample::of(*seed, it.outcome))),
+            false => catch_failure(*seed, Vec::new, || sim::run_for(Needs::Totals, &basis, *seed, watch()))
+                .map(|it| Some(SeedResult::of(*seed, it.outcome))),
         };
         let all: Vec<u64> = (1..=seeds).collect();
-        let samples: Vec<Sample> =
-            crew.side_by_side(&all, sample).into_iter().filter_map(Result::transpose).collect::<Result<_, _>>()?;
+        let samples: Vec<SeedResult> =
+            crew.map_parallel(&all, sample).into_iter().filter_map(Result::transpose).collect::<Result<_, _>>()?;
         let reviewed = |seed| {
             let run = || review::run_with_progress(plan, seed, watch(), crew.work().progress);
-            caught(seed, Vec::new, run).map(|it| it.outcome)
+            catch_failure(seed, Vec::new, run).map(|it| it.outcome)
         };
-        let mut failing: Vec<&Sample> = samples.iter().filter(|it| it.verdict != Verdict::Holds).collect();
+        let mut failing: Vec<&SeedResult> = samples.iter().filter(|it| it.verdict != Verdict::Holds).collect();
         // A seed's failure may be due only to assumed infrastructure. In that case the next failing seed decides the
         // verdict.
         failing.cold_sort_by_key(|sample| (sample.verdict != Verdict::Refuted, sample.seed));
@@ -338,7 +346,7 @@ impl Trial {
 }
 
 /// What to do for a change that concerns no Kubernetes object of the input.
-fn instruction(change: &Needed, strategy: &str) -> String {
+fn manual_instruction(change: &Needed, strategy: &str) -> String {
     let value = change.value.trim_matches('"');
     let setting = |key: &str| {
         let mut entries: Vec<_> = CATALOG.iter().map(|it| it.entry).collect();

@@ -25,7 +25,7 @@ impl Aimed {
 
     /// Every combination of kind and target, except for nodes that only run the simulated clients. A fault there says
     /// nothing about the upgrade.
-    pub(super) fn in_service(kinds: &[&'static FaultEntry], spec: &Spec) -> Vec<Aimed> {
+    pub(super) fn excluding_client_nodes(kinds: &[&'static FaultEntry], spec: &Spec) -> Vec<Aimed> {
         let measures = |pool: PoolId| {
             let of = &spec.pools[pool];
             !of.runs_apps && !of.upgrade && spec.groups.iter().any(|group| group.place == Place::Pool(pool))
@@ -39,13 +39,13 @@ impl Aimed {
 
     /// The targets equivalent to `target` for this kind: any worker, any pod of the same workload, or any control-plane
     /// node.
-    pub(super) fn alike(kind: &'static FaultEntry, target: Target, spec: &Spec) -> Vec<Target> {
+    pub(super) fn equivalent_targets(kind: &'static FaultEntry, target: Target, spec: &Spec) -> Vec<Target> {
         let same = |other: Target| match (target, other) {
             (Target::Machine { .. }, Target::Machine { .. }) | (Target::Master(_), Target::Master(_)) => true,
             (Target::Pod { app, .. }, Target::Pod { app: other, .. }) => app == other,
             _ => target == other,
         };
-        let all: Vec<Target> = Aimed::in_service(&[kind], spec).iter().map(|aimed| aimed.target).collect();
+        let all: Vec<Target> = Aimed::excluding_client_nodes(&[kind], spec).iter().map(|aimed| aimed.target).collect();
         let alike: Vec<Target> = all.into_iter().filter(|other| same(*other)).collect();
         if alike.is_empty() { vec![target] } else { alike }
     }

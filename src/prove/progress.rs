@@ -1,22 +1,22 @@
 //! Names of a proof's stages, as passed to [`Work::progress`](super::Work::progress).
 
 /// The stage that injects one fault at each injection point.
-pub(super) const SINGLE_FAULTS: &str = "injecting single faults";
+pub(super) const SINGLE_FAULTS_STAGE: &str = "injecting single faults";
 
 /// The stage that injects pairs of faults.
-pub(super) const FAULT_PAIRS: &str = "injecting fault pairs";
+pub(super) const FAULT_PAIRS_STAGE: &str = "injecting fault pairs";
 
 /// The stage that measures vulnerable windows: the periods of the upgrade in which a fault causes a violation.
-pub(super) const WINDOWS: &str = "measuring vulnerable windows";
+pub(super) const WINDOWS_STAGE: &str = "measuring vulnerable windows";
 
 /// The stage that tests fixes for flaws (avoidable harm from faults).
-pub(super) const FIXES: &str = "testing fixes";
+pub(super) const FIXES_STAGE: &str = "testing fixes";
 
 /// The prefix of the name of every stage that samples seeds.
 const SAMPLING: &str = "random runs";
 
 /// The name of the stage that samples seeds with this many random faults.
-pub(super) fn sampling(faults: u32) -> String {
+pub(super) fn sampling_stage(faults: u32) -> String {
     match faults {
         0 => format!("{SAMPLING} without faults"),
         1 => format!("{SAMPLING} with 1 fault"),

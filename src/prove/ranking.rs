@@ -3,14 +3,14 @@
 //! Every ranking has a first row, even if only by chance. That row beats another only if, on the same seeds, it is
 //! significantly better in one criterion and no worse in any more important one.
 //!
-//! To add a criterion, add a [`Figure`], put it into `CRITERIA`, and give it a `Measure`.
+//! To add a criterion, add a [`Figure`], put it into `RANKING_CRITERIA`, and give it a `RunMetric`.
 
 use std::cmp::Ordering;
 
 use serde::Serialize;
 
 use super::compare::{Pair, Row, VariantRisk};
-use super::drawn::{Drawn, nanos};
+use super::drawn::{Drawn, to_nanos};
 use super::probability;
 use super::risk::Chance;
 use crate::base::ColdSort;
@@ -38,7 +38,7 @@ pub enum Figure {
 }
 
 /// The ranking criteria, most important first.
-const CRITERIA: [Figure; 6] =
+const RANKING_CRITERIA: [Figure; 6] =
     [Figure::Refuted, Figure::Completed, Figure::Exposure, Figure::FlawChance, Figure::ResidualChance, Figure::Length];
 /// The figures that are reported for tied variants if they differ significantly.
 const TRADE_OFFS: [Figure; 3] = [Figure::Exposure, Figure::Length, Figure::ExtraNodeHours];
@@ -104,7 +104,7 @@ pub(super) struct Ranking {
 }
 
 /// How to read a ranking figure from a single run.
-enum Measure {
+enum RunMetric {
     /// Whether the run succeeded. Compared with the McNemar test.
     Success(fn(&Row, &Drawn) -> bool),
     /// An amount in billionths, of which less is better. Compared by the median difference where both runs have a
@@ -115,26 +115,26 @@ enum Measure {
 }
 
 impl Figure {
-    fn measure(self) -> Measure {
+    fn run_metric(self) -> RunMetric {
         match self {
-            Figure::Refuted => Measure::Success(|_, run| run.holds),
-            Figure::Completed => Measure::Success(|row, run| run.is_completed() && !row.skips_upgrade),
-            Figure::Exposure => Measure::Amount(|run| Some(run.exposed)),
-            Figure::Length => Measure::Amount(|run| run.duration),
+            Figure::Refuted => RunMetric::Success(|_, run| run.holds),
+            Figure::Completed => RunMetric::Success(|row, run| run.is_completed() && !row.skips_upgrade),
+            Figure::Exposure => RunMetric::Amount(|run| Some(run.exposed)),
+            Figure::Length => RunMetric::Amount(|run| run.duration),
             Figure::ExtraNodeHours => {
-                Measure::Amount(|run| run.ending.is_final().then(|| nanos(run.extra_node_hours())))
+                RunMetric::Amount(|run| run.ending.is_final().then(|| to_nanos(run.extra_node_hours())))
             }
-            Figure::FlawChance => Measure::Chance(|risk| risk.flaw_total),
-            Figure::ResidualChance => Measure::Chance(|risk| risk.residual_total),
+            Figure::FlawChance => RunMetric::Chance(|risk| risk.flaw_total),
+            Figure::ResidualChance => RunMetric::Chance(|risk| risk.residual_total),
         }
     }
 
     /// Compares two variants on this figure. Returns `Less` if `one` is better.
-    fn order(self, one: &Row, other: &Row) -> Ordering {
+    fn compare_rows(self, one: &Row, other: &Row) -> Ordering {
         let by = |figure: fn(&Row) -> f64| figure(one).total_cmp(&figure(other));
         match self {
             Figure::Refuted => other.holds.cmp(&one.holds),
-            Figure::Completed => other.upgraded().cmp(&one.upgraded()),
+            Figure::Completed => other.upgraded_seeds().cmp(&one.upgraded_seeds()),
             Figure::Exposure => by(|row| row.exposed_s.median).then(by(|row| row.exposed_s.high)),
             Figure::Length => by(|row| row.seconds.median),
             Figure::ExtraNodeHours => by(|row| row.extra_node_hours),
@@ -145,13 +145,13 @@ impl Figure {
 
     fn difference(self, first: &Row, second: &Row, confidence: f64) -> Difference {
         let unknown = Difference { figure: self, interval: None, chance_interval: None };
-        let amount = match self.measure() {
-            Measure::Success(_) => return unknown,
-            Measure::Chance(of) => {
+        let amount = match self.run_metric() {
+            RunMetric::Success(_) => return unknown,
+            RunMetric::Chance(of) => {
                 let chances = first.risk.as_ref().map(of).zip(second.risk.as_ref().map(of));
                 return Difference { chance_interval: chances.map(|(one, other)| chance_range(one, other)), ..unknown };
             }
-            Measure::Amount(amount) => amount,
+            RunMetric::Amount(amount) => amount,
         };
         let both = first.runs.iter().zip(&second.runs);
         let differences: Vec<i64> =
@@ -181,24 +181,24 @@ fn chance_range(first: Option<Chance>, second: Option<Chance>) -> [f64; 2] {
 }
 
 /// The first criterion in which two variants differ.
-fn deciding(one: &Row, other: &Row) -> Option<Figure> {
-    CRITERIA.into_iter().find(|figure| figure.order(one, other).is_ne())
+fn deciding_criterion(one: &Row, other: &Row) -> Option<Figure> {
+    RANKING_CRITERIA.into_iter().find(|figure| figure.compare_rows(one, other).is_ne())
 }
 
 /// Sorts the rows, best first, and compares the first row with each other row.
 pub(super) fn rank(rows: &mut [Row], confidence: f64, needs_risks: bool) -> Ranking {
     // Cost and names break exact ties, so that the order of the input does not matter.
     rows.cold_sort_by(|one, other| {
-        let figure = deciding(one, other).unwrap_or(Figure::ExtraNodeHours);
-        figure.order(one, other).then_with(|| one.name.cmp(&other.name))
+        let figure = deciding_criterion(one, other).unwrap_or(Figure::ExtraNodeHours);
+        figure.compare_rows(one, other).then_with(|| one.name.cmp(&other.name))
     });
     mark_pareto_front(rows);
     let Some((first, others)) = rows.split_first() else { return Ranking::default() };
-    let p_values_of = |figure: Figure| match figure.measure() {
-        Measure::Success(succeeds) => p_values(rows, succeeds),
-        Measure::Amount(_) | Measure::Chance(_) => Vec::new(),
+    let p_values_of = |figure: Figure| match figure.run_metric() {
+        RunMetric::Success(succeeds) => p_values(rows, succeeds),
+        RunMetric::Amount(_) | RunMetric::Chance(_) => Vec::new(),
     };
-    let p_by_criterion = CRITERIA.map(|figure| (figure, p_values_of(figure)));
+    let p_by_criterion = RANKING_CRITERIA.map(|figure| (figure, p_values_of(figure)));
     let is_refuted: fn(&Row, &Drawn) -> bool = |_, run| run.refuted;
     let mut ranking = Ranking::default();
     for ((index, other), p) in others.iter().enumerate().zip(p_values(rows, is_refuted)) {
@@ -207,12 +207,12 @@ pub(super) fn rank(rows: &mut [Row], confidence: f64, needs_risks: bool) -> Rank
             let p = p_by_criterion.iter().find(|(figure, _)| *figure == lead.figure).and_then(|(_, p)| p.get(index));
             p.map_or(lead.is_positive(), |p| *p <= 1.0 - confidence)
         };
-        let ranked_by = deciding(first, other).map(difference);
-        let no_worse = CRITERIA.into_iter().take_while(|figure| figure.order(first, other).is_le());
+        let ranked_by = deciding_criterion(first, other).map(difference);
+        let no_worse = RANKING_CRITERIA.into_iter().take_while(|figure| figure.compare_rows(first, other).is_le());
         let beaten_by =
-            no_worse.filter(|figure| figure.order(first, other).is_lt()).map(difference).find(is_significant);
+            no_worse.filter(|figure| figure.compare_rows(first, other).is_lt()).map(difference).find(is_significant);
         if index == 0 {
-            let counts_seeds = |it: &Difference| matches!(it.figure.measure(), Measure::Success(_));
+            let counts_seeds = |it: &Difference| matches!(it.figure.run_metric(), RunMetric::Success(_));
             ranking.lead = ranked_by.filter(counts_seeds).or(beaten_by).or(ranked_by);
         }
         if beaten_by.is_none() {
@@ -223,7 +223,7 @@ pub(super) fn rank(rows: &mut [Row], confidence: f64, needs_risks: bool) -> Rank
         ranking.pairs.push(Pair {
             first: first.name.clone(),
             second: other.name.clone(),
-            only: discordant(first, other, is_refuted),
+            only: discordant_seeds(first, other, is_refuted),
             p,
             exposed_s: difference(Figure::Exposure).interval,
             seconds: difference(Figure::Length).interval,
@@ -231,7 +231,7 @@ pub(super) fn rank(rows: &mut [Row], confidence: f64, needs_risks: bool) -> Rank
     }
     let obstacles = [
         (NoWinner::FaultMissed, !first.faults_missed.is_empty()),
-        (NoWinner::NotCompleted, first.upgraded() == 0),
+        (NoWinner::NotCompleted, first.upgraded_seeds() == 0),
         (NoWinner::ObjectivesNotMet, !first.always_holds()),
         (NoWinner::RiskNotMeasured, needs_risks && rows.iter().any(|row| row.always_holds() && row.risk.is_none())),
         (NoWinner::Tie, !ranking.ties.is_empty()),
@@ -241,7 +241,7 @@ pub(super) fn rank(rows: &mut [Row], confidence: f64, needs_risks: bool) -> Rank
 }
 
 fn mark_pareto_front(rows: &mut [Row]) {
-    let point = |row: &Row| (row.upgraded() > 0).then_some((row.exposed_s.median, row.seconds.median));
+    let point = |row: &Row| (row.upgraded_seeds() > 0).then_some((row.exposed_s.median, row.seconds.median));
     let points: Vec<(f64, f64)> = rows.iter().filter_map(point).collect();
     for row in rows {
         let is_beaten = |own: (f64, f64)| points.iter().any(|it| it.0 <= own.0 && it.1 <= own.1 && *it != own);
@@ -250,7 +250,7 @@ fn mark_pareto_front(rows: &mut [Row]) {
 }
 
 /// The number of seeds on which `test` is true for the first variant only, and for the second variant only.
-fn discordant(first: &Row, second: &Row, test: fn(&Row, &Drawn) -> bool) -> (u64, u64) {
+fn discordant_seeds(first: &Row, second: &Row, test: fn(&Row, &Drawn) -> bool) -> (u64, u64) {
     let results = first.runs.iter().zip(&second.runs).map(|(one, other)| (test(first, one), test(second, other)));
     results
         .fold((0, 0), |counts, (one, other)| (counts.0 + u64::from(one && !other), counts.1 + u64::from(other && !one)))
@@ -260,6 +260,6 @@ fn discordant(first: &Row, second: &Row, test: fn(&Row, &Drawn) -> bool) -> (u64
 /// first.
 fn p_values(rows: &[Row], test: fn(&Row, &Drawn) -> bool) -> Vec<f64> {
     let pairs = (0..rows.len()).flat_map(|one| (one + 1..rows.len()).map(move |other| (one, other)));
-    let splits = pairs.map(|(one, other)| discordant(&rows[one], &rows[other], test));
+    let splits = pairs.map(|(one, other)| discordant_seeds(&rows[one], &rows[other], test));
     holm::adjusted(&splits.map(|(one, other)| paired::mcnemar(one, other).two_sided()).collect::<Vec<_>>())
 }

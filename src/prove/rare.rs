@@ -8,10 +8,10 @@ use std::sync::atomic::Ordering;
 
 use serde::Serialize;
 
-use super::batch::{Crew, Failed, Work, caught};
-use super::drawn::nanos;
-use super::search::plural;
-use super::weighing::poisson;
+use super::batch::{BatchRunner, Failed, Work, catch_failure};
+use super::drawn::to_nanos;
+use super::search::count_phrase;
+use super::weighing::poisson_pmf;
 use super::{probability, progress};
 use crate::base::{Name, Span, Time};
 use crate::config::nearest;
@@ -20,23 +20,23 @@ use crate::fault::Trigger;
 use crate::observe::laws;
 use crate::scenario::Scenario;
 use crate::sim::outcome::{ScenarioId, Verdict};
-use crate::sim::{self, Arrivals, MODEL_VERSION, Simulation, Watch};
+use crate::sim::{self, FixedArrivals, MODEL_VERSION, Simulation, Watch};
 use crate::statistics::Interval;
 use crate::statistics::binomial::clopper_pearson;
 use crate::statistics::splitting::{self, Passed, Rare, Replicate};
 use crate::world::ids::AppId;
 
 /// The most splitting levels for a workload's Ready pods. More would cost more runs than they save.
-const LEVELS_MAX: u32 = 12;
+const MAX_SPLITTING_LEVELS: u32 = 12;
 /// The highest expected number of faults per upgrade for which each number of faults is sampled separately.
 const EXPECTED_FAULTS_MAX: f64 = 1.0;
 /// The highest number of faults that is sampled. Higher numbers have a probability below 1e-14.
 const FAULTS_MAX: u32 = 16;
 /// Higher numbers of faults are not sampled once their probability is below this share of the upper limit. That
 /// probability is added to the upper limit instead.
-const NEGLIGIBLE: f64 = 0.01;
+const NEGLIGIBLE_SHARE: f64 = 0.01;
 /// Runs between two progress reports.
-const BATCH: u64 = 512;
+const RUNS_PER_BATCH: u64 = 512;
 
 /// The rare event to estimate, which also defines how far a run is from that event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -107,7 +107,7 @@ impl Distance {
     }
 
     /// The distance of a healthy cluster from the event.
-    fn whole(self, scenario: &Scenario) -> u32 {
+    fn when_healthy(self, scenario: &Scenario) -> u32 {
         match self {
             // The failure tolerance, plus the member whose failure breaks quorum.
             Distance::EtcdQuorum => (scenario.spec.control_plane.replicas - 1) / 2 + 1,
@@ -116,7 +116,7 @@ impl Distance {
     }
 
     /// The smallest distance from the event that the run has reached so far.
-    fn nearest(self, run: &Simulation) -> u32 {
+    fn closest_so_far(self, run: &Simulation) -> u32 {
         match self {
             Distance::EtcdQuorum => u32::try_from(run.fewest_spare_members() + 1).unwrap_or(0),
             Distance::ReadyPods(app) => run.fewest_ready(app),
@@ -188,7 +188,7 @@ pub struct RareEstimate {
 }
 
 /// Adapts a scenario and a rare event to the multilevel splitting algorithm.
-struct Course<'a> {
+struct SplittingProblem<'a> {
     plan: &'a Scenario,
     distance: Distance,
     /// The distance from the event at each level, in descending order. The last is 0.
@@ -196,7 +196,7 @@ struct Course<'a> {
     stop: &'a std::sync::atomic::AtomicBool,
 }
 
-impl Rare for Course<'_> {
+impl Rare for SplittingProblem<'_> {
     type State = Simulation;
     type Error = Failed;
 
@@ -205,7 +205,7 @@ impl Rare for Course<'_> {
     }
 
     fn begin(&self, luck: u64) -> Result<Simulation, Failed> {
-        caught(luck, Vec::new, || Simulation::new(self.plan, luck, false))
+        catch_failure(luck, Vec::new, || Simulation::new(self.plan, luck, false))
     }
 
     fn reach(&self, state: &mut Simulation, level: usize, luck: u64) -> Result<bool, Failed> {
@@ -216,7 +216,8 @@ impl Rare for Course<'_> {
             state.reseed_faults(luck);
         }
         let (near, seed) = (self.levels[level - 1], state.seed());
-        let reached = caught(seed, Vec::new, || state.reach(self.plan, |run| self.distance.nearest(run) <= near))?;
+        let reached =
+            catch_failure(seed, Vec::new, || state.reach(self.plan, |run| self.distance.closest_so_far(run) <= near))?;
         reached.ok_or(Failed::Limit { events: self.plan.limits.events, seed })
     }
 }
@@ -239,36 +240,37 @@ pub fn rare(plan: &Scenario, ask: &RareAsk, work: &mut Work<'_>) -> Result<RareF
 /// # Errors
 /// Fails if a run cannot be completed.
 pub fn estimate(plan: &Scenario, ask: &RareAsk, work: &mut Work<'_>) -> Result<RareEstimate, Failed> {
-    let crew = Crew::new(work)?;
-    let rates = Rates::of(plan, &crew)?;
-    let (estimator, figures) = match rates.expected() <= EXPECTED_FAULTS_MAX {
-        true => (Estimator::ByFaultCount, by_fault_count(&rates, ask, &crew)?),
-        false => (Estimator::Splitting, by_splitting(plan, ask, &crew)?),
+    let crew = BatchRunner::new(work)?;
+    let rates = FaultRates::of(plan, &crew)?;
+    let (estimator, figures) = match rates.expected_faults() <= EXPECTED_FAULTS_MAX {
+        true => (Estimator::ByFaultCount, estimate_by_fault_count(&rates, ask, &crew)?),
+        false => (Estimator::Splitting, estimate_by_splitting(plan, ask, &crew)?),
     };
-    Ok(RareEstimate { found: found(plan, ask, figures), estimator })
+    Ok(RareEstimate { found: build_result(plan, ask, figures), estimator })
 }
 
 /// A probability estimate, from sampling by fault count or from splitting.
-struct Figures {
+struct ProbabilityEstimate {
     probability: f64,
     interval: Interval,
     levels: Vec<LevelFigures>,
 }
 
 /// The rate-based faults of a scenario, over a period that covers its upgrade.
-struct Rates<'a> {
+struct FaultRates<'a> {
     plan: &'a Scenario,
     period: Span,
     /// The expected number of arrivals of each of the scenario's faults in the period.
     arrivals: Vec<f64>,
 }
 
-impl<'a> Rates<'a> {
-    fn of(plan: &'a Scenario, crew: &Crew<'_, '_>) -> Result<Rates<'a>, Failed> {
+impl<'a> FaultRates<'a> {
+    fn of(plan: &'a Scenario, crew: &BatchRunner<'_, '_>) -> Result<FaultRates<'a>, Failed> {
         let mut quiet = plan.clone();
         quiet.faults.retain(|fault| !matches!(fault.trigger, Trigger::Every(_)));
-        let watch = Watch { stop: Some(crew.stop()), ..Watch::default() };
-        let length = Span::nanos(nanos(caught(1, Vec::new, || sim::run(&quiet, 1, watch))?.outcome.sim_seconds));
+        let watch = Watch { stop: Some(crew.stop_flag()), ..Watch::default() };
+        let length =
+            Span::nanos(to_nanos(catch_failure(1, Vec::new, || sim::run(&quiet, 1, watch))?.outcome.sim_seconds));
         // Other seeds take an estimated tenth longer, and a fault can hold the upgrade up. Any period gives an unbiased
         // estimate, because later faults arrive at random as usual.
         let delay = plan.faults.iter().filter_map(|fault| fault.lasting).max().unwrap_or_default();
@@ -277,18 +279,18 @@ impl<'a> Rates<'a> {
             Trigger::Every(mean) => period.as_secs_f64() / mean.as_secs_f64(),
             Trigger::At(_) | Trigger::Phase { .. } => 0.0,
         });
-        Ok(Rates { plan, period, arrivals: arrivals.collect() })
+        Ok(FaultRates { plan, period, arrivals: arrivals.collect() })
     }
 
-    fn expected(&self) -> f64 {
+    fn expected_faults(&self) -> f64 {
         self.arrivals.iter().sum()
     }
 
     /// Whether the event occurs in a run with exactly `faults` arrivals in the period.
-    fn occurs(&self, distance: Distance, faults: u32, seed: u64) -> Result<bool, Failed> {
+    fn event_occurs(&self, distance: Distance, faults: u32, seed: u64) -> Result<bool, Failed> {
         let arrival = |ordinal: u32| {
             let mut draw = Draws::new(seed, 1).at(0, Name::new("arrival").part(faults.into()), ordinal.into());
-            let mut pick = draw.unit() * self.expected();
+            let mut pick = draw.unit() * self.expected_faults();
             let fault = self.arrivals.iter().position(|expected| {
                 pick -= expected;
                 pick < 0.0
@@ -297,36 +299,41 @@ impl<'a> Rates<'a> {
         };
         let mut times: Vec<(Time, usize)> = (0..faults).filter_map(arrival).collect();
         times.sort_unstable();
-        let reached = caught(seed, Vec::new, || {
+        let reached = catch_failure(seed, Vec::new, || {
             let mut run = Simulation::new(self.plan, seed, false)?;
-            run.fix_arrivals(Arrivals { until: Time::ZERO + self.period, times });
-            run.reach(self.plan, |run| distance.nearest(run) == 0)
+            run.fix_arrivals(FixedArrivals { until: Time::ZERO + self.period, times });
+            run.reach(self.plan, |run| distance.closest_so_far(run) == 0)
         })?;
         reached.ok_or(Failed::Limit { events: self.plan.limits.events, seed })
     }
 }
 
-fn by_fault_count(rates: &Rates<'_>, ask: &RareAsk, crew: &Crew<'_, '_>) -> Result<Figures, Failed> {
-    let mut figures = Figures { probability: 0.0, interval: Interval { low: 0.0, high: 0.0 }, levels: Vec::new() };
-    let weight = |faults| poisson(rates.expected(), faults);
-    let (most, stop, mut risk) = (ask.effort.saturating_mul(ask.replicates), crew.stop(), 1.0 - ask.confidence);
+fn estimate_by_fault_count(
+    rates: &FaultRates<'_>,
+    ask: &RareAsk,
+    crew: &BatchRunner<'_, '_>,
+) -> Result<ProbabilityEstimate, Failed> {
+    let mut figures =
+        ProbabilityEstimate { probability: 0.0, interval: Interval { low: 0.0, high: 0.0 }, levels: Vec::new() };
+    let weight = |faults| poisson_pmf(rates.expected_faults(), faults);
+    let (most, stop, mut risk) = (ask.effort.saturating_mul(ask.replicates), crew.stop_flag(), 1.0 - ask.confidence);
     for faults in 0..=FAULTS_MAX {
         // A number of faults gets fewer runs the less it can add to the estimate.
         let share = if faults == 0 { 0.0 } else { (weight(faults) / figures.interval.high).min(1.0) };
         let runs = ((most as f64 * share) as u64).max(ask.effort);
         let mut reached = 0;
-        for from in (0..runs).step_by(BATCH as usize) {
-            crew.tell(&progress::sampling(faults), from, runs);
-            let seeds: Vec<u64> = (from + 1..=runs.min(from + BATCH)).collect();
+        for from in (0..runs).step_by(RUNS_PER_BATCH as usize) {
+            crew.report_progress(&progress::sampling_stage(faults), from, runs);
+            let seeds: Vec<u64> = (from + 1..=runs.min(from + RUNS_PER_BATCH)).collect();
             let one = |seed: &u64| match stop.load(Ordering::Relaxed) {
                 true => Err(Failed::Stopped),
-                false => rates.occurs(ask.distance, faults, *seed),
+                false => rates.event_occurs(ask.distance, faults, *seed),
             };
-            for occurs in crew.side_by_side(&seeds, one) {
+            for occurs in crew.map_parallel(&seeds, one) {
                 reached += u64::from(occurs?);
             }
         }
-        figures.levels.push(LevelFigures { what: plural(faults, "fault"), runs, reached });
+        figures.levels.push(LevelFigures { what: count_phrase(faults, "fault"), runs, reached });
         // Sampling cannot bound the fault-free probability this low, so it counts only if the event was observed. The
         // report says so.
         if faults > 0 || reached > 0 {
@@ -338,7 +345,7 @@ fn by_fault_count(rates: &Rates<'_>, ask: &RareAsk, crew: &Crew<'_, '_>) -> Resu
             figures.interval.high += weight(faults) * share.high;
         }
         let more: f64 = (faults + 1..=2 * FAULTS_MAX).map(weight).sum();
-        if more <= NEGLIGIBLE * figures.interval.high || faults == FAULTS_MAX {
+        if more <= NEGLIGIBLE_SHARE * figures.interval.high || faults == FAULTS_MAX {
             figures.interval.high = (figures.interval.high + more).min(1.0);
             break;
         }
@@ -346,14 +353,18 @@ fn by_fault_count(rates: &Rates<'_>, ask: &RareAsk, crew: &Crew<'_, '_>) -> Resu
     Ok(figures)
 }
 
-fn by_splitting(plan: &Scenario, ask: &RareAsk, crew: &Crew<'_, '_>) -> Result<Figures, Failed> {
-    let levels = levels(ask.distance.whole(plan));
-    let course = Course { plan, distance: ask.distance, levels, stop: crew.stop() };
+fn estimate_by_splitting(
+    plan: &Scenario,
+    ask: &RareAsk,
+    crew: &BatchRunner<'_, '_>,
+) -> Result<ProbabilityEstimate, Failed> {
+    let levels = level_distances(ask.distance.when_healthy(plan));
+    let course = SplittingProblem { plan, distance: ask.distance, levels, stop: crew.stop_flag() };
     let seeds: Vec<u64> = (1..=ask.replicates).collect();
     let mut replicates: Vec<Replicate> = Vec::new();
-    for batch in seeds.chunks(crew.threads().max(1) * 2) {
-        crew.tell("running replicates", replicates.len() as u64, ask.replicates);
-        for one in crew.side_by_side(batch, |seed| splitting::replicate(&course, ask.effort, *seed)) {
+    for batch in seeds.chunks(crew.thread_count().max(1) * 2) {
+        crew.report_progress("running replicates", replicates.len() as u64, ask.replicates);
+        for one in crew.map_parallel(batch, |seed| splitting::replicate(&course, ask.effort, *seed)) {
             replicates.push(one?);
         }
     }
@@ -368,17 +379,17 @@ fn by_splitting(plan: &Scenario, ask: &RareAsk, crew: &Crew<'_, '_>) -> Result<F
         reached: passed.reached,
     };
     let levels = course.levels.iter().zip(&estimate.levels).map(figures).collect();
-    Ok(Figures { probability: estimate.mean, interval: estimate.interval, levels })
+    Ok(ProbabilityEstimate { probability: estimate.mean, interval: estimate.interval, levels })
 }
 
 /// The distances of the splitting levels, in descending order from below `whole` to 0.
-fn levels(whole: u32) -> Vec<u32> {
-    let count = whole.min(LEVELS_MAX);
+fn level_distances(whole: u32) -> Vec<u32> {
+    let count = whole.min(MAX_SPLITTING_LEVELS);
     (1..=count).map(|level| whole - whole * level / count.max(1)).collect()
 }
 
-fn found(plan: &Scenario, ask: &RareAsk, figures: Figures) -> RareFound {
-    let Figures { probability, interval: Interval { low, high }, levels } = figures;
+fn build_result(plan: &Scenario, ask: &RareAsk, figures: ProbabilityEstimate) -> RareFound {
+    let ProbabilityEstimate { probability, interval: Interval { low, high }, levels } = figures;
     RareFound {
         schema: 1,
         scenario: ScenarioId { name: plan.name.clone(), hash: plan.hash.clone() },
@@ -408,11 +419,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn levels_go_from_one_less_to_none_in_a_dozen_steps_at_most() {
-        assert_eq!(levels(2), [1, 0]);
-        assert_eq!(levels(4), [3, 2, 1, 0]);
-        let many = levels(100);
+    fn splitting_levels_descend_to_zero_in_at_most_twelve_steps() {
+        assert_eq!(level_distances(2), [1, 0]);
+        assert_eq!(level_distances(4), [3, 2, 1, 0]);
+        let many = level_distances(100);
         assert_eq!((many.len(), many[0], many[11]), (12, 92, 0));
-        assert!(levels(0).is_empty());
+        assert!(level_distances(0).is_empty());
     }
 }

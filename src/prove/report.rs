@@ -146,7 +146,7 @@ pub struct QuietDay {
 impl QuietDay {
     /// One entry for each combination of fault kinds in these stages, ordered by the time at risk that the upgrade
     /// adds, most first.
-    pub(super) fn all(stages: &[Stage]) -> Vec<QuietDay> {
+    pub(super) fn from_stages(stages: &[Stage]) -> Vec<QuietDay> {
         let mut kinds: BTreeMap<&String, Ordinary> = BTreeMap::new();
         for (faults, ordinary) in stages.iter().flat_map(|stage| &stage.tally.ordinary) {
             kinds.entry(faults).or_default().add(*ordinary);
@@ -249,7 +249,7 @@ impl Stage {
 
     /// The stage for the runs that measured when the upgrade is vulnerable to a fault. Used only if those runs are the
     /// first to refute the plan.
-    pub(super) fn windows(tally: Tally, aimed: u64) -> Stage {
+    pub(super) fn from_window_runs(tally: Tally, aimed: u64) -> Stage {
         Stage { rate: None, ..Stage::sampled(Sampled { faults: 1, tally, decision: None }, aimed, 0.5) }
     }
 

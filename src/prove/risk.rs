@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 use super::probability;
 use super::tally::FaultKeys;
 pub use super::violations::Measure;
-use super::violations::{Class, Example, Group, Key, Mark, Violations};
-use super::windows::{Sampled, Stratum, Windows};
+use super::violations::{RiskPlotPoint, ViolatingRun, ViolationClass, ViolationGroup, ViolationKey, Violations};
+use super::windows::{Stratum, StratumSample, VulnerableWindows};
 use crate::base::{ColdSort, CollectMap, Span, Time};
 use crate::observe::laws;
 use crate::scenario::Scenario;
@@ -49,7 +49,7 @@ pub struct Risk {
     /// A scenario change that removes the risk, if the risk is avoidable (a flaw).
     pub fix: Option<Fix>,
     #[serde(skip)]
-    pub(crate) example: Example,
+    pub(crate) example: ViolatingRun,
     #[serde(skip)]
     pub(crate) control_plane: bool,
     /// Whether the fault kind of the worst run triggers this risk only on random seeds, and at no enumerated injection
@@ -160,7 +160,7 @@ pub struct Risks {
     #[serde(skip)]
     residual_windows: Vec<Trigger>,
     #[serde(skip)]
-    pub(crate) map: RiskMap,
+    pub(crate) map: RiskPlotData,
 }
 
 /// How often faults occur.
@@ -182,10 +182,10 @@ impl Default for FailureRate {
 
 /// The data for the plot of fault kind against upgrade time.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct RiskMap {
+pub(crate) struct RiskPlotData {
     /// The injected kinds, each with its number of targets.
     pub(crate) kinds: Vec<(&'static str, u64)>,
-    pub(crate) marks: Vec<Mark>,
+    pub(crate) marks: Vec<RiskPlotPoint>,
     /// The periods of the fault-free upgrade to highlight, such as drains and leader failovers, by label.
     pub(crate) activities: Vec<(&'static str, Vec<(Time, Time)>)>,
     pub(crate) end: Time,
@@ -205,7 +205,7 @@ pub struct StoredRisk {
 }
 
 impl StoredRisk {
-    pub(super) fn all(risks: &[Risk]) -> Vec<StoredRisk> {
+    pub(super) fn from_risks(risks: &[Risk]) -> Vec<StoredRisk> {
         // Whole milliseconds survive a JSON file unchanged.
         let rounded = |seconds: f64| (seconds * 1e3).round() / 1e3;
         let stored = |risk: &Risk| StoredRisk {
@@ -223,37 +223,39 @@ impl Risks {
     pub(super) fn new(
         found: &Violations,
         enumerated: &Violations,
-        windows: Option<&Windows>,
-        map: RiskMap,
+        windows: Option<&VulnerableWindows>,
+        map: RiskPlotData,
         confidence: f64,
     ) -> Risks {
         let mut risks = Risks { map, ..Risks::default() };
-        let measured = |key: &Key| {
+        let measured = |key: &ViolationKey| {
             let windows = windows.filter(|_| key.faults == 1)?;
             let sampled = windows.strata.get(&Stratum::of(key))?;
             let hits = sampled.violations.group(key).map_or(0, |group| group.runs);
             let window = Window::new(hits, sampled, windows.period, confidence);
-            Some(windows.searched.get(key).map_or(window, |length| window.at_least(*length)))
+            Some(windows.searched.get(key).map_or(window, |length| window.with_lower_limit(*length)))
         };
-        for (id, groups) in mechanisms(found) {
-            let trigger = |group: &&Group| Trigger {
+        for (id, groups) in group_by_mechanism(found) {
+            let trigger = |group: &&ViolationGroup| Trigger {
                 kind: group.key.kinds.clone(),
                 control_plane: group.key.control_plane,
                 runs: group.runs,
                 window: measured(&group.key),
             };
-            let list = if groups[0].key.class == Class::Flaw { &mut risks.flaws } else { &mut risks.residual_risks };
+            let list =
+                if groups[0].key.class == ViolationClass::Flaw { &mut risks.flaws } else { &mut risks.residual_risks };
             let needs_sampling = enumerated.group(&groups[0].key).is_none();
             list.push(Risk { needs_sampling, ..Risk::new(id, groups[0], groups.iter().map(trigger).collect()) });
         }
         let Some(windows) = windows else { return risks };
         for (stratum, sampled) in &windows.strata {
             let total = |hits, is_flaw: bool| {
-                let belongs = |key: &Key| Stratum::of(key) == *stratum && (key.class == Class::Flaw) == is_flaw;
+                let belongs =
+                    |key: &ViolationKey| Stratum::of(key) == *stratum && (key.class == ViolationClass::Flaw) == is_flaw;
                 let runs: u64 = found.groups.iter().filter(|group| belongs(&group.key)).map(|group| group.runs).sum();
                 let searched = windows.searched.iter().filter(|(key, _)| belongs(key)).map(|(_, length)| *length).max();
-                let window =
-                    Window::new(hits, sampled, windows.period, confidence).at_least(searched.unwrap_or_default());
+                let window = Window::new(hits, sampled, windows.period, confidence)
+                    .with_lower_limit(searched.unwrap_or_default());
                 let Stratum { kind, control_plane } = stratum.clone();
                 (runs > 0).then_some(Trigger { kind, control_plane, runs, window: Some(window) })
             };
@@ -299,7 +301,7 @@ impl Risks {
 }
 
 impl Window {
-    fn new(hits: u64, sampled: &Sampled, period: Span, confidence: f64) -> Window {
+    fn new(hits: u64, sampled: &StratumSample, period: Span, confidence: f64) -> Window {
         let whole = period.as_secs_f64() * sampled.targets as f64;
         let share = clopper_pearson(hits.min(sampled.runs), sampled.runs, confidence);
         Window {
@@ -312,7 +314,7 @@ impl Window {
     }
 
     /// Replaces an estimated vulnerable time of zero with `known`, a duration for which a fault is known to cause harm.
-    fn at_least(self, known: Span) -> Window {
+    fn with_lower_limit(self, known: Span) -> Window {
         let window_s = if self.hits == 0 { known.as_secs_f64() } else { self.window_s };
         let [low, high] = self.window_interval_s;
         Window { window_s, window_interval_s: [low, high.max(window_s)], ..self }
@@ -320,16 +322,18 @@ impl Window {
 }
 
 impl Risk {
-    fn new(id: String, worst: &Group, mut by_fault: Vec<Trigger>) -> Risk {
+    fn new(id: String, worst: &ViolationGroup, mut by_fault: Vec<Trigger>) -> Risk {
         let length = |trigger: &Trigger| trigger.window.map_or(0.0, |window| window.window_s);
         by_fault.cold_sort_by(|one, other| length(other).total_cmp(&length(one)).then(other.runs.cmp(&one.runs)));
         let (key, example) = (&worst.key, &worst.worst);
         let (title, explanation) = match key.class {
-            Class::Flaw => (flaw_title(key, example), String::new()),
-            Class::Unavoidable => {
-                (format!("{} during {}", key.kinds, events(example)), unavoidable_reason(example).to_owned())
+            ViolationClass::Flaw => (flaw_title(key, example), String::new()),
+            ViolationClass::Unavoidable => {
+                (format!("{} during {}", key.kinds, handover_name(example)), unavoidable_reason(example).to_owned())
             }
-            Class::Provider => ("fault in the provider's control plane".to_owned(), PROVIDER_REASON.to_owned()),
+            ViolationClass::Provider => {
+                ("fault in the provider's control plane".to_owned(), PROVIDER_REASON.to_owned())
+            }
         };
         Risk {
             id,
@@ -351,11 +355,11 @@ impl Risk {
 }
 
 impl WorstRun {
-    pub(super) fn new(example: &Example) -> WorstRun {
+    pub(super) fn new(example: &ViolatingRun) -> WorstRun {
         let seconds = |nanos: u64| Span::nanos(nanos).as_secs_f64();
         WorstRun {
             seed: example.seed,
-            faults: example.faults.iter().map(one_line).collect(),
+            faults: example.faults.iter().map(format_fault_keys).collect(),
             invariant: example.invariant.clone(),
             measure: example.measure,
             workload: example.workload.clone(),
@@ -363,45 +367,47 @@ impl WorstRun {
             control_s: example.control_ns.map(seconds),
             unavoidable_s: example.replayed_ns.map(seconds),
             lost: example.lost,
-            message: example.harm(),
+            message: example.describe_harm(),
         }
     }
 }
 
 /// The keys of a `[[fault]]` table on one line.
-pub(super) fn one_line(keys: &FaultKeys) -> String {
+pub(super) fn format_fault_keys(keys: &FaultKeys) -> String {
     keys.iter().map(|(key, value)| format!("{key} = {value}")).collect::<Vec<_>>().join(", ")
 }
 
 /// Groups the violations by failure mechanism id. Mechanisms with avoidable harm come first. Within each mechanism, the
 /// most harmful group comes first.
-pub(super) fn mechanisms(found: &Violations) -> Vec<(String, Vec<&Group>)> {
-    let mut by_id: BTreeMap<String, Vec<&Group>> = BTreeMap::new();
+pub(super) fn group_by_mechanism(found: &Violations) -> Vec<(String, Vec<&ViolationGroup>)> {
+    let mut by_id: BTreeMap<String, Vec<&ViolationGroup>> = BTreeMap::new();
     for group in &found.groups {
-        by_id.entry(id(&group.key)).or_default().push(group);
+        by_id.entry(mechanism_id(&group.key)).or_default().push(group);
     }
-    let mut all: Vec<(String, Vec<&Group>)> = by_id.into_iter().collect();
-    all.iter_mut().for_each(|(_, groups)| groups.cold_sort_by_key(|group| Reverse(group.worst.rank())));
-    all.cold_sort_by_key(|(_, groups)| (groups[0].key.class, groups[0].key.faults, Reverse(groups[0].worst.rank())));
+    let mut all: Vec<(String, Vec<&ViolationGroup>)> = by_id.into_iter().collect();
+    all.iter_mut().for_each(|(_, groups)| groups.cold_sort_by_key(|group| Reverse(group.worst.severity_key())));
+    all.cold_sort_by_key(|(_, groups)| {
+        (groups[0].key.class, groups[0].key.faults, Reverse(groups[0].worst.severity_key()))
+    });
     all
 }
 
-fn id(key: &Key) -> String {
+fn mechanism_id(key: &ViolationKey) -> String {
     let harm = key.harm.as_ref().map(|(invariant, measure)| match measure {
         Measure::TimeAtRisk => "time-at-risk",
         Measure::TotalOutage => "total-outage",
         Measure::Invariant => invariant,
     });
     let parts = match key.class {
-        Class::Flaw => [harm, key.workload.as_deref(), key.control_plane.then_some("control-plane")],
-        Class::Unavoidable => [Some("unavoidable"), Some(&*key.kinds), None],
-        Class::Provider => [Some("provider"), None, None],
+        ViolationClass::Flaw => [harm, key.workload.as_deref(), key.control_plane.then_some("control-plane")],
+        ViolationClass::Unavoidable => [Some("unavoidable"), Some(&*key.kinds), None],
+        ViolationClass::Provider => [Some("provider"), None, None],
     };
     let faults = if key.faults > 1 { format!("/{}-faults", key.faults) } else { String::new() };
     parts.into_iter().flatten().collect::<Vec<_>>().join("/").replace(' ', "") + &faults
 }
 
-fn flaw_title(key: &Key, example: &Example) -> String {
+fn flaw_title(key: &ViolationKey, example: &ViolatingRun) -> String {
     let subject = key.workload.as_ref().map_or_else(|| "the cluster".to_owned(), |app| format!("workload {app}"));
     let harm = match example.measure {
         Measure::TimeAtRisk => format!("{subject} drops requests"),
@@ -416,11 +422,11 @@ fn flaw_title(key: &Key, example: &Example) -> String {
     }
 }
 
-fn events(example: &Example) -> &'static str {
+fn handover_name(example: &ViolatingRun) -> &'static str {
     if example.failover { "a leader failover" } else { "an API reconnection" }
 }
 
-const fn unavoidable_reason(example: &Example) -> &'static str {
+const fn unavoidable_reason(example: &ViolatingRun) -> &'static str {
     match example.failover {
         true => {
             "Every control-plane upgrade makes kube-controller-manager change leader, which pauses endpoint updates \

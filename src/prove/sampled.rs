@@ -6,11 +6,11 @@
 use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::batch::{Crew, Failed, Ran, caught, in_time};
+use super::batch::{BatchRunner, Failed, RunResult, catch_failure, none_if_timed_out};
 use super::classify::Classifier;
 use super::placement::Aimed;
 use super::progress;
-use super::tally::{Batch, Seen, Sum, Tally};
+use super::tally::{BatchResult, Seen, Sum, Tally};
 use crate::base::{ColdSort, Name, Time};
 use crate::engine::Draws;
 use crate::fault::{FaultSpec, Trigger};
@@ -19,8 +19,8 @@ use crate::sim::{Simulation, Watch};
 use crate::statistics::sequential::{Count, Decision, RateTest};
 
 /// Seeds per batch. The first batches are smaller, because one failing seed already refutes the plan.
-const BATCH: u64 = 256;
-const FIRST_BATCH: u64 = 8;
+const SEEDS_PER_BATCH: u64 = 256;
+const SEEDS_IN_FIRST_BATCH: u64 = 8;
 
 /// The result of sampling seeds with a fixed number of faults.
 #[derive(Clone, Debug)]
@@ -34,8 +34,8 @@ pub struct Sampled {
 }
 
 /// The parameters for sampling seeds with a fixed number of faults.
-pub(super) struct Question<'a> {
-    pub(super) runner: Runner<'a>,
+pub(super) struct SamplingOptions<'a> {
+    pub(super) runner: FaultRunner<'a>,
     pub(super) faults: u32,
     pub(super) test: RateTest,
     /// The possible targets, grouped by fault kind.
@@ -48,7 +48,7 @@ pub(super) struct Question<'a> {
 
 /// The state of seed sampling. It can be paused and resumed without changing the result.
 #[derive(Debug, Default)]
-pub(super) struct Sampling {
+pub(super) struct SeedSampler {
     sum: Sum,
     count: Count,
     decision: Option<Decision>,
@@ -58,23 +58,29 @@ pub(super) struct Sampling {
     late: bool,
 }
 
-impl Sampling {
+impl SeedSampler {
     /// Runs batches of seeds until the test decides or seed `until` has been run.
-    pub(super) fn go_on(&mut self, asked: &Question<'_>, until: u64, crew: &mut Crew<'_, '_>) -> Result<(), Failed> {
+    pub(super) fn run_until(
+        &mut self,
+        asked: &SamplingOptions<'_>,
+        until: u64,
+        crew: &mut BatchRunner<'_, '_>,
+    ) -> Result<(), Failed> {
         let faults = asked.faults;
-        let what = progress::sampling(faults);
+        let what = progress::sampling_stage(faults);
         let most = *asked.seeds.end();
-        while self.is_open(asked) && self.last < until && !crew.is_over() {
-            crew.tell(&what, self.count.runs, most);
+        while self.needs_more_seeds(asked) && self.last < until && !crew.check_time_budget() {
+            crew.report_progress(&what, self.count.runs, most);
             let from = self.last + 1;
-            let to = (from - 1 + from.clamp(FIRST_BATCH, BATCH)).min(most);
+            let to = (from - 1 + from.clamp(SEEDS_IN_FIRST_BATCH, SEEDS_PER_BATCH)).min(most);
             let before = self.count;
-            let tally = crew.batch((&format!("sampled-{faults}/{from}"), to + 1 - from), |crew| {
+            let tally = crew.run_or_load_batch((&format!("sampled-{faults}/{from}"), to + 1 - from), |crew| {
                 let batch: Vec<u64> = (from..=to).collect();
-                let drawn = |seed: &u64| asked.runner.run(*seed, &draw(*seed, faults, asked.kinds, asked.during));
-                counted(crew.side_by_side(&batch, drawn), before, *asked.seeds.start(), asked.test)
+                let drawn =
+                    |seed: &u64| asked.runner.run(*seed, &sample_faults(*seed, faults, asked.kinds, asked.during));
+                aggregate_until_decided(crew.map_parallel(&batch, drawn), before, *asked.seeds.start(), asked.test)
             });
-            let Some(Batch { tally, .. }) = in_time(tally)? else {
+            let Some(BatchResult { tally, .. }) = none_if_timed_out(tally)? else {
                 self.late = true;
                 break;
             };
@@ -88,14 +94,14 @@ impl Sampling {
     }
 
     /// Whether more seeds are needed. One failing seed suffices, unless the failure rate itself is being estimated.
-    fn is_open(&self, asked: &Question<'_>) -> bool {
+    fn needs_more_seeds(&self, asked: &SamplingOptions<'_>) -> bool {
         let (least, count) = (*asked.seeds.start(), self.count);
         let is_asked = count.runs < least || self.decision.is_none() && (least > 0 || count.failed == 0);
         is_asked && self.last < *asked.seeds.end() && !self.late
     }
 
     /// Whether a seed has refuted the plan.
-    pub(super) const fn refutes(&self) -> bool {
+    pub(super) const fn has_failing_seed(&self) -> bool {
         self.count.failed > 0
     }
 
@@ -105,7 +111,12 @@ impl Sampling {
 }
 
 /// Aggregates runs in seed order, and stops once the test decides and at least `least` runs are counted.
-fn counted(runs: Vec<Ran>, mut count: Count, least: u64, test: RateTest) -> Result<Batch, Failed> {
+fn aggregate_until_decided(
+    runs: Vec<RunResult>,
+    mut count: Count,
+    least: u64,
+    test: RateTest,
+) -> Result<BatchResult, Failed> {
     let mut sum = Sum::default();
     for run in runs {
         let seen = run?;
@@ -120,7 +131,7 @@ fn counted(runs: Vec<Ran>, mut count: Count, least: u64, test: RateTest) -> Resu
 
 /// Simulates whole runs with given faults.
 #[derive(Clone, Copy)]
-pub(super) struct Runner<'a> {
+pub(super) struct FaultRunner<'a> {
     /// The scenario, with the objective for the number of faults.
     pub(super) plan: &'a Scenario,
     /// Compares failing runs with control runs (same faults, no upgrade). `None` for runs without faults.
@@ -128,22 +139,22 @@ pub(super) struct Runner<'a> {
     pub(super) stop: &'a AtomicBool,
 }
 
-impl Runner<'_> {
-    pub(super) fn run(self, seed: u64, faults: &[(FaultSpec, Time)]) -> Ran {
-        let Runner { plan, classifier, stop } = self;
+impl FaultRunner<'_> {
+    pub(super) fn run(self, seed: u64, faults: &[(FaultSpec, Time)]) -> RunResult {
+        let FaultRunner { plan, classifier, stop } = self;
         if stop.load(Ordering::Relaxed) {
             return Err(Failed::Stopped);
         }
         let keys = || faults.iter().map(|(fault, _)| fault.keys(&plan.spec)).collect();
-        caught(seed, keys, || {
+        catch_failure(seed, keys, || {
             let mut run = Simulation::new(plan, seed, false)?;
             for (fault, at) in faults {
                 run.add_fault(fault.clone(), Some(*at));
             }
-            let finished = run.briefly().complete(plan, Watch { stop: Some(stop), ..Watch::default() })?;
+            let finished = run.without_details().complete(plan, Watch { stop: Some(stop), ..Watch::default() })?;
             let faults: Vec<(&FaultSpec, Time)> = faults.iter().map(|(fault, at)| (fault, *at)).collect();
             match classifier {
-                Some(classifier) => Seen::beyond(finished.outcome, &faults, classifier, &plan.spec, stop),
+                Some(classifier) => Seen::classified(finished.outcome, &faults, classifier, &plan.spec, stop),
                 None => Ok(Seen::of(&finished.outcome, &[], &plan.spec)),
             }
         })
@@ -151,7 +162,7 @@ impl Runner<'_> {
 }
 
 /// Samples the faults for a seed, in time order. Times are whole milliseconds.
-fn draw(seed: u64, faults: u32, kinds: &[Vec<Aimed>], (from, to): (Time, Time)) -> Vec<(FaultSpec, Time)> {
+fn sample_faults(seed: u64, faults: u32, kinds: &[Vec<Aimed>], (from, to): (Time, Time)) -> Vec<(FaultSpec, Time)> {
     let draws = Draws::new(seed, 1);
     let moments = to.since(from).as_nanos() / 1_000_000 + 1;
     let first = from.nanos() / 1_000_000;

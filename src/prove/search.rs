@@ -5,23 +5,23 @@ use std::sync::atomic::AtomicBool;
 
 use super::alike::{Manner, Reach};
 use super::ask::Ask;
-use super::batch::{Crew, Failed, Work, caught, in_time};
+use super::batch::{BatchRunner, Failed, Work, catch_failure, none_if_timed_out};
 use super::checks::{self, Finding};
 use super::classify::{Classifier, limits_time_at_risk};
 use super::counterexample::{self, Counterexample};
-use super::forks::Ground;
-use super::levels::levels;
+use super::forks::SingleFaultContext;
+use super::levels::verdicts_by_fault_count;
 use super::objective::held_to;
 use super::outage::{self, Term};
 use super::placement::Aimed;
 use super::report::{HeldTo, Proof, QuietDay, Scope, Stage};
-use super::review::{Monitor, Review};
-use super::risk::{FailureRate, RiskMap, Risks};
-use super::sampled::{Question, Runner, Sampling};
-use super::shortcuts::{SAMPLE_FOLLOWED, SAMPLE_WHOLE, STANDING};
+use super::review::{AssumptionReview, Monitor};
+use super::risk::{FailureRate, RiskPlotData, Risks};
+use super::sampled::{FaultRunner, SamplingOptions, SeedSampler};
+use super::shortcuts::{EARLY_STOP_BATCHES, FULL_RUN_BATCHES, REPRESENTATIVE_BATCHES};
 use super::violations::Violations;
 use super::weighing::{self, Weighed};
-use super::windows::{self, Windows};
+use super::windows::{self, VulnerableWindows};
 use super::{findings, flaws};
 use super::{pairs, singles};
 use crate::base::Time;
@@ -38,11 +38,11 @@ use crate::statistics::sequential::RateTest;
 pub const ENUMERATED_SEED: u64 = 1;
 
 /// About how many fault-free seeds `--fail-fast` runs before it injects single faults.
-const FIRST_SEEDS: u64 = 32;
+const FAIL_FAST_INITIAL_SEEDS: u64 = 32;
 
 /// Measuring when the upgrade is vulnerable to faults may add one part in this many to the simulation events of a
 /// proof.
-const WINDOWS_SHARE: u64 = 12;
+const WINDOWS_BUDGET_DIVISOR: u64 = 12;
 
 /// The version of the search procedure, which sets the order and length of runs. Certificate digests depend on it, but
 /// verdicts do not. Only the newest version is used: certificates with another version are from older models, whose
@@ -65,7 +65,7 @@ impl Course {
 
 /// How much analysis a search does beyond its verdict. Each level includes the previous levels.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Depth {
+pub(super) enum AnalysisDepth {
     /// Finds the flaws and residual risks (avoidable and unavoidable harm from faults).
     Flaws,
     /// Also measures for how long during the upgrade a fault can cause each kind of harm.
@@ -77,7 +77,7 @@ pub(super) enum Depth {
 }
 
 /// The state of a proof in progress.
-struct Search<'s, 'a, 'w> {
+struct ProofSearch<'s, 'a, 'w> {
     plan: &'s Scenario,
     ask: &'s Ask,
     manner: Manner,
@@ -88,11 +88,11 @@ struct Search<'s, 'a, 'w> {
     /// When the fault-free upgrade starts and ends, once that is known.
     during: Option<(Time, Time)>,
     /// The events of the fault-free upgrade, once they are known.
-    map: RiskMap,
-    windows: Option<Windows>,
+    map: RiskPlotData,
+    windows: Option<VulnerableWindows>,
     /// Why no fault could be injected, if one was requested.
     unplaced: Option<&'static str>,
-    crew: Crew<'a, 'w>,
+    crew: BatchRunner<'a, 'w>,
 }
 
 /// Proves or refutes a plan.
@@ -108,21 +108,22 @@ pub fn prove(plan: &Scenario, ask: &Ask, work: &mut Work<'_>) -> Result<Proof, F
 /// # Errors
 /// Fails if a run cannot be completed.
 pub fn prove_within(plan: &Scenario, ask: &Ask, manner: Manner, work: &mut Work<'_>) -> Result<Proof, Failed> {
-    prove_to(plan, ask, manner, Depth::Fixes, work)
+    prove_to_depth(plan, ask, manner, AnalysisDepth::Fixes, work)
 }
 
 /// Like [`prove_within`], but does only the analysis that `depth` asks for.
-pub(super) fn prove_to(
+pub(super) fn prove_to_depth(
     plan: &Scenario,
     ask: &Ask,
     manner: Manner,
-    depth: Depth,
+    depth: AnalysisDepth,
     work: &mut Work<'_>,
 ) -> Result<Proof, Failed> {
     let (stop, over) = (work.stop, work.over);
     let without_faults = |plan: &Scenario| held_to(plan, ask, 0, &[]);
-    let review = despite_time_budget(stop, over, |stop| Review::new(&without_faults(plan), ENUMERATED_SEED, stop))?;
-    let basis = review.basis(plan);
+    let review =
+        despite_time_budget(stop, over, |stop| AssumptionReview::new(&without_faults(plan), ENUMERATED_SEED, stop))?;
+    let basis = review.scenario_to_simulate(plan);
     let mut proof = search(&basis, ask, manner, depth, work)?;
     // A shard has no verdict of its own.
     if manner.part.is_some() {
@@ -137,21 +138,21 @@ pub(super) fn prove_to(
     if let (Verdict::Holds, Some(objection)) = (simulated, proof.caveats.objection()) {
         proof.finding = objection;
     }
-    proof.levels = levels(&proof);
+    proof.levels = verdicts_by_fault_count(&proof);
     if let Some(witness) = proof.stages.first().and_then(|stage| stage.tally.first.as_ref()) {
         proof.findings = despite_time_budget(stop, over, |stop| {
             let (held, watch) = (without_faults(&basis), Watch { stop, ..Watch::default() });
             let mut finished = sim::run(&held, witness.seed, watch)?;
-            findings::add(&mut finished, &held, plan, watch)?;
+            findings::add_findings(&mut finished, &held, plan, watch)?;
             Ok(finished.outcome.findings)
         })?;
     }
     proof.risks.locate(plan);
     let found = &mut proof.risks.flaws;
     let problems = despite_time_budget(stop, over, |stop| flaws::diagnose_all(&basis, ask, found, stop))?;
-    let tests_fixes = depth == Depth::Fixes && !manner.fail_fast && proof.over_after.is_none();
-    match flaws::explain(&basis, ask, found, &problems, tests_fixes.then_some(&*work)) {
-        Err(Failed::Stopped) if over() => flaws::explain(&basis, ask, found, &problems, None)?,
+    let tests_fixes = depth == AnalysisDepth::Fixes && !manner.fail_fast && proof.over_after.is_none();
+    match flaws::add_causes_and_fixes(&basis, ask, found, &problems, tests_fixes.then_some(&*work)) {
+        Err(Failed::Stopped) if over() => flaws::add_causes_and_fixes(&basis, ask, found, &problems, None)?,
         explained => explained?,
     }
     Ok(proof)
@@ -164,8 +165,8 @@ fn despite_time_budget<T>(
     over: &dyn Fn() -> bool,
     review: impl Fn(Option<&AtomicBool>) -> Result<T, InternalError>,
 ) -> Result<T, Failed> {
-    match caught(ENUMERATED_SEED, Vec::new, || review(Some(stop))) {
-        Err(Failed::Stopped) if over() => caught(ENUMERATED_SEED, Vec::new, || review(None)),
+    match catch_failure(ENUMERATED_SEED, Vec::new, || review(Some(stop))) {
+        Err(Failed::Stopped) if over() => catch_failure(ENUMERATED_SEED, Vec::new, || review(None)),
         result => result,
     }
 }
@@ -175,7 +176,7 @@ pub(super) fn search(
     plan: &Scenario,
     ask: &Ask,
     manner: Manner,
-    depth: Depth,
+    depth: AnalysisDepth,
     work: &mut Work<'_>,
 ) -> Result<Proof, Failed> {
     let checks = if ask.statics { checks::all(plan) } else { Vec::new() };
@@ -186,8 +187,8 @@ pub(super) fn search(
         (held, classifier)
     };
     let levels = (1..=ask.faults).map(level).collect();
-    let crew = Crew::new(work)?.of_part(manner.part);
-    let mut search = Search {
+    let crew = BatchRunner::new(work)?.with_shard(manner.part);
+    let mut search = ProofSearch {
         plan,
         ask,
         manner,
@@ -195,36 +196,41 @@ pub(super) fn search(
         levels,
         stages: Vec::new(),
         during: None,
-        map: RiskMap::default(),
+        map: RiskPlotData::default(),
         windows: None,
         unplaced: None,
         crew,
     };
     search.run()?;
-    if depth >= Depth::Windows {
+    if depth >= AnalysisDepth::Windows {
         search.measure_windows()?;
     }
     let witness = search.stages.iter().find_map(|stage| stage.tally.first.as_ref().map(|first| (stage.faults, first)));
     let counterexample = match witness {
         None => None,
         // A shard builds no counterexample; the merge of the shards does.
-        Some(_) if manner.part.is_some() || depth < Depth::Counterexample => None,
+        Some(_) if manner.part.is_some() || depth < AnalysisDepth::Counterexample => None,
         Some((faults, witness)) => {
-            let small = !search.crew.is_late() && !manner.fail_fast;
+            let small = !search.crew.has_timed_out() && !manner.fail_fast;
             if small {
-                search.crew.tell("minimizing the counterexample", 0, 0);
+                search.crew.report_progress("minimizing the counterexample", 0, 0);
             }
-            let level = with_faults(&search.levels, faults);
+            let level = level_for(&search.levels, faults);
             let held = level.map_or_else(|| held_to(plan, ask, 0, &search.terms), |(held, _)| held.clone());
             let classifier = level.map(|(_, classifier)| classifier);
-            let stop = search.crew.stop();
-            Some(counterexample::shrunk((plan, held), classifier, witness, (small, stop, search.crew.over()))?)
+            let stop = search.crew.stop_flag();
+            Some(counterexample::build_counterexample(
+                (plan, held),
+                classifier,
+                witness,
+                (small, stop, search.crew.timeout_callback()),
+            )?)
         }
     };
-    let (stop, over) = (search.crew.stop(), search.crew.over());
-    let mut proof = search.report(checks, counterexample);
+    let (stop, over) = (search.crew.stop_flag(), search.crew.timeout_callback());
+    let mut proof = search.into_proof(checks, counterexample);
     if proof.verdict == Verdict::Holds && !plan.faults.is_empty() {
-        proof.next = match never_struck(plan, stop) {
+        proof.next = match unfired_fault_hints(plan, stop) {
             Err(Failed::Stopped) if over() => Vec::new(),
             next => next?,
         };
@@ -233,58 +239,63 @@ pub(super) fn search(
 }
 
 /// The scenario and classifier for this number of faults, or `None` for zero faults.
-fn with_faults(levels: &[(Scenario, Classifier)], faults: u32) -> Option<&(Scenario, Classifier)> {
+fn level_for(levels: &[(Scenario, Classifier)], faults: u32) -> Option<&(Scenario, Classifier)> {
     levels.get(faults.checked_sub(1)? as usize)
 }
 
-impl Search<'_, '_, '_> {
+impl ProofSearch<'_, '_, '_> {
     fn run(&mut self) -> Result<(), Failed> {
         let weighs = self.ask.faults_per_hour.is_some();
         let hurries = self.manner.fail_fast && self.ask.faults > 0 && !weighs;
-        let mut calm = Sampling::default();
+        let mut calm = SeedSampler::default();
         if hurries {
-            self.sample(&mut calm, 0, FIRST_SEEDS)?;
-            if !calm.refutes() && !self.crew.is_over() {
-                self.singles()?;
+            self.sample_seeds(&mut calm, 0, FAIL_FAST_INITIAL_SEEDS)?;
+            if !calm.has_failing_seed() && !self.crew.check_time_budget() {
+                self.inject_single_faults()?;
             }
         }
-        if !self.refuted() {
-            self.sample(&mut calm, 0, u64::MAX)?;
+        if !self.is_refuted() {
+            self.sample_seeds(&mut calm, 0, u64::MAX)?;
         }
         self.stages.insert(0, Stage::sampled(calm.finish(0), 0, self.ask.confidence));
-        if self.refuted() && !weighs || self.ask.faults == 0 || self.crew.is_over() {
+        if self.is_refuted() && !weighs || self.ask.faults == 0 || self.crew.check_time_budget() {
             return Ok(());
         }
         if !hurries {
-            self.singles()?;
+            self.inject_single_faults()?;
         }
         if self.unplaced.is_some() {
             return Ok(());
         }
         for faults in 1..=self.ask.faults {
-            if faults == 2 && !self.refuted() {
-                self.pairs()?;
+            if faults == 2 && !self.is_refuted() {
+                self.inject_fault_pairs()?;
             }
-            if self.refuted() && !weighs || self.crew.is_over() {
+            if self.is_refuted() && !weighs || self.crew.check_time_budget() {
                 return Ok(());
             }
-            let mut sampling = Sampling::default();
-            self.sample(&mut sampling, faults, u64::MAX)?;
-            let aimed = self.targets().iter().map(Vec::len).sum::<usize>() as u64;
+            let mut sampling = SeedSampler::default();
+            self.sample_seeds(&mut sampling, faults, u64::MAX)?;
+            let aimed = self.targets_by_kind().iter().map(Vec::len).sum::<usize>() as u64;
             self.stages.push(Stage::sampled(sampling.finish(faults), aimed, self.ask.confidence));
         }
         Ok(())
     }
 
     /// Injects one fault at each injection point of the fault-free run.
-    fn singles(&mut self) -> Result<(), Failed> {
+    fn inject_single_faults(&mut self) -> Result<(), Failed> {
         let (one, classifier) = &self.levels[0];
-        let aimed = Aimed::in_service(&self.ask.kinds, &self.plan.spec);
-        let ground = Ground::survey((one, classifier), ENUMERATED_SEED, (&aimed, self.manner.reach), self.crew.stop());
-        let Some(ground) = in_time(self.crew.unless_stopped(ground))? else { return Ok(()) };
+        let aimed = Aimed::excluding_client_nodes(&self.ask.kinds, &self.plan.spec);
+        let ground = SingleFaultContext::from_fault_free_run(
+            (one, classifier),
+            ENUMERATED_SEED,
+            (&aimed, self.manner.reach),
+            self.crew.stop_flag(),
+        );
+        let Some(ground) = none_if_timed_out(self.crew.unless_stopped(ground))? else { return Ok(()) };
         self.during = Some(ground.instants.during);
         self.map.activities = ground.activities.clone();
-        let found = singles::singles(&ground, self.manner, &mut self.crew)?;
+        let found = singles::enumerate_single_faults(&ground, self.manner, &mut self.crew)?;
         if found.complete && found.tally.runs == 0 {
             self.unplaced = Some(match aimed.is_empty() {
                 true => "none of the requested fault kinds has a target in this cluster",
@@ -299,66 +310,67 @@ impl Search<'_, '_, '_> {
     }
 
     /// Injects pairs of faults. Only the core fault kinds are used, because they are few enough to enumerate.
-    fn pairs(&mut self) -> Result<(), Failed> {
+    fn inject_fault_pairs(&mut self) -> Result<(), Failed> {
         let core = |kind: &&'static FaultEntry| kind.set == FaultSet::Core;
         let kinds: Vec<&'static FaultEntry> = self.ask.kinds.iter().copied().filter(core).collect();
-        let aimed = Aimed::in_service(&kinds, &self.plan.spec);
+        let aimed = Aimed::excluding_client_nodes(&kinds, &self.plan.spec);
         if aimed.is_empty() {
             return Ok(());
         }
         let (two, classifier) = &self.levels[1];
-        let found = pairs::pairs(two, (ENUMERATED_SEED, classifier), (&aimed, self.manner.reach), &mut self.crew)?;
+        let found =
+            pairs::enumerate_pairs(two, (ENUMERATED_SEED, classifier), (&aimed, self.manner.reach), &mut self.crew)?;
         self.stages.push(Stage::pairs(found));
         Ok(())
     }
 
     /// The targets of each requested fault kind that has a target.
-    fn targets(&self) -> Vec<Vec<Aimed>> {
-        let kinds = self.ask.kinds.iter().map(|kind| Aimed::in_service(&[*kind], &self.plan.spec));
+    fn targets_by_kind(&self) -> Vec<Vec<Aimed>> {
+        let kinds = self.ask.kinds.iter().map(|kind| Aimed::excluding_client_nodes(&[*kind], &self.plan.spec));
         kinds.filter(|aimed| !aimed.is_empty()).collect()
     }
 
     /// Continues sampling seeds with this number of faults, up to about seed `until`.
-    fn sample(&mut self, sampling: &mut Sampling, faults: u32, until: u64) -> Result<(), Failed> {
+    fn sample_seeds(&mut self, sampling: &mut SeedSampler, faults: u32, until: u64) -> Result<(), Failed> {
         let least = if self.ask.faults_per_hour.is_some() { weighing::SEEDS_LEAST } else { 0 };
-        let question = Question {
-            runner: Runner {
+        let question = SamplingOptions {
+            runner: FaultRunner {
                 plan: &held_to(self.plan, self.ask, faults, &self.terms),
-                classifier: with_faults(&self.levels, faults).map(|(_, classifier)| classifier),
-                stop: self.crew.stop(),
+                classifier: level_for(&self.levels, faults).map(|(_, classifier)| classifier),
+                stop: self.crew.stop_flag(),
             },
             faults,
             test: RateTest { bound: self.ask.bound, risk: 1.0 - self.ask.confidence },
-            kinds: &self.targets(),
+            kinds: &self.targets_by_kind(),
             during: self.during.unwrap_or_default(),
             seeds: least.min(self.ask.seeds)..=self.ask.seeds,
         };
-        sampling.go_on(&question, until, &mut self.crew)
+        sampling.run_until(&question, until, &mut self.crew)
     }
 
     /// For each violation that single faults have caused, measures for how long during the upgrade a fault causes it.
     fn measure_windows(&mut self) -> Result<(), Failed> {
         let (Some((_, end)), Some((plan, classifier))) = (self.during, self.levels.first()) else { return Ok(()) };
-        let was_refuted = self.refuted();
+        let was_refuted = self.is_refuted();
         // A shard sees only some of the violations, so the vulnerable periods are measured when the shards are merged.
         if self.manner.part.is_some() || self.manner.fail_fast && was_refuted || self.stages[0].tally.refuted > 0 {
             return Ok(());
         }
         let events = self.stages.iter().fold(0_u64, |events, stage| events.saturating_add(stage.tally.events));
         let per_run = self.stages[0].tally.events / self.stages[0].tally.runs.max(1);
-        let aimed = Aimed::in_service(&self.ask.kinds, &self.plan.spec);
-        let question = windows::Question {
-            runner: Runner { plan, classifier: Some(classifier), stop: self.crew.stop() },
+        let aimed = Aimed::excluding_client_nodes(&self.ask.kinds, &self.plan.spec);
+        let question = windows::WindowOptions {
+            runner: FaultRunner { plan, classifier: Some(classifier), stop: self.crew.stop_flag() },
             aimed: &aimed,
             found: &self.violations(),
             end,
-            budget: events / WINDOWS_SHARE / per_run.max(1),
+            budget: events / WINDOWS_BUDGET_DIVISOR / per_run.max(1),
             runs_max: self.ask.seeds,
         };
         let windows = windows::measure(&question, &mut self.crew)?;
         if windows.tally.refuted > 0 && self.stages.iter().all(|stage| stage.faults != 1 || stage.tally.refuted == 0) {
             let position = self.stages.partition_point(|stage| stage.faults <= 1);
-            self.stages.insert(position, Stage::windows(windows.tally.clone(), aimed.len() as u64));
+            self.stages.insert(position, Stage::from_window_runs(windows.tally.clone(), aimed.len() as u64));
         }
         self.windows = Some(windows);
         Ok(())
@@ -366,38 +378,40 @@ impl Search<'_, '_, '_> {
 
     /// The violations so far, without those of the duplicate runs that cross-check early stopping.
     fn violations(&self) -> Violations {
-        self.crew.violations(|batch| !batch.starts_with(SAMPLE_FOLLOWED))
+        self.crew.violations(|batch| !batch.starts_with(EARLY_STOP_BATCHES))
     }
 
     fn risks(&self) -> Risks {
         let found = self.violations();
         // The plot shows the timeline of one seed, so it uses other seeds only for kinds that it would otherwise miss.
-        let enumerated = self.crew.violations(|batch| batch.starts_with(STANDING) || batch.starts_with(SAMPLE_WHOLE));
+        let enumerated = self
+            .crew
+            .violations(|batch| batch.starts_with(REPRESENTATIVE_BATCHES) || batch.starts_with(FULL_RUN_BATCHES));
         let plotted: BTreeSet<&String> = enumerated.marks.iter().map(|mark| &mark.kind).collect();
         let sampled = found.marks.iter().filter(|mark| !plotted.contains(&mark.kind));
         let marks = enumerated.marks.iter().chain(sampled).cloned().collect();
-        let kinds = self.targets().iter().map(|aimed| (aimed[0].kind.entry.name, aimed.len() as u64)).collect();
-        let map = RiskMap { kinds, marks, end: self.during.unwrap_or_default().1, ..self.map.clone() };
+        let kinds = self.targets_by_kind().iter().map(|aimed| (aimed[0].kind.entry.name, aimed.len() as u64)).collect();
+        let map = RiskPlotData { kinds, marks, end: self.during.unwrap_or_default().1, ..self.map.clone() };
         let mut risks = Risks::new(&found, &enumerated, self.windows.as_ref(), map, self.ask.confidence);
         risks.assume(self.ask.faults_per_hour.map(FailureRate::FaultsPerHour).unwrap_or_default());
         risks
     }
 
     /// The probability that an upgrade fails, if a fault rate was given and the upgrade's duration is known.
-    fn weighed(&self) -> Option<Weighed> {
+    fn failure_probability(&self) -> Option<Weighed> {
         let (from, to) = self.during?;
         let rate = self.ask.faults_per_hour?;
-        Some(weighing::weighed(&self.stages, self.ask.faults, (rate, self.ask.confidence), to.since(from)))
+        Some(weighing::failure_probability(&self.stages, self.ask.faults, (rate, self.ask.confidence), to.since(from)))
     }
 
-    fn refuted(&self) -> bool {
+    fn is_refuted(&self) -> bool {
         self.stages.iter().any(|stage| stage.tally.refuted > 0)
     }
 
-    fn report(self, checks: Vec<Finding>, counterexample: Option<Counterexample>) -> Proof {
+    fn into_proof(self, checks: Vec<Finding>, counterexample: Option<Counterexample>) -> Proof {
         let (plan, ask) = (self.plan, self.ask);
-        let undecided = self.undecided();
-        let verdict = match (self.refuted(), undecided.is_empty()) {
+        let undecided = self.undecided_reasons();
+        let verdict = match (self.is_refuted(), undecided.is_empty()) {
             (true, _) => Verdict::Refuted,
             (false, true) => Verdict::Holds,
             (false, false) => Verdict::Undecided,
@@ -405,9 +419,12 @@ impl Search<'_, '_, '_> {
         let objectives = (0..=ask.faults).map(|faults| HeldTo {
             faults,
             own: faults == 0 || plan.objective_with_faults.iter().any(|(number, _)| *number <= faults),
-            says: says(&held_to(plan, ask, faults, &self.terms), faults > 0 && !limits_time_at_risk(plan, faults)),
+            says: describe_objective(
+                &held_to(plan, ask, faults, &self.terms),
+                faults > 0 && !limits_time_at_risk(plan, faults),
+            ),
         });
-        let (weighed, risks) = (self.weighed(), self.risks());
+        let (weighed, risks) = (self.failure_probability(), self.risks());
         let violations = self.crew.batches.iter().map(|(name, batch)| (name.clone(), batch.violations.clone()));
         let mut digest = blake3::Hasher::new();
         self.stages.iter().for_each(|stage| {
@@ -420,16 +437,16 @@ impl Search<'_, '_, '_> {
             samplers: fingerprint().iter().map(|byte| format!("{byte:02x}")).collect(),
             strategy: plan.strategy.name().to_owned(),
             verdict,
-            finding: finding(verdict, ask, &self.stages, counterexample.as_ref(), &risks),
+            finding: summary_sentence(verdict, ask, &self.stages, counterexample.as_ref(), &risks),
             levels: Vec::new(),
             findings: Vec::new(),
             risks,
-            quiet_day: QuietDay::all(&self.stages),
+            quiet_day: QuietDay::from_stages(&self.stages),
             next: Vec::new(),
             undecided: if verdict == Verdict::Undecided { undecided } else { Vec::new() },
             caveats: Caveats::default(),
             existing_problems: Vec::new(),
-            scope: scope(plan, ask, self.manner),
+            scope: proof_scope(plan, ask, self.manner),
             objectives: objectives.collect(),
             outage_s: outage::sum(&self.terms).as_secs_f64(),
             outage: self.terms,
@@ -438,18 +455,18 @@ impl Search<'_, '_, '_> {
             counterexample,
             weighed,
             digest: digest.finalize().to_hex()[..32].to_owned(),
-            over_after: self.crew.over_after(),
+            over_after: self.crew.checks_before_timeout(),
             violations: violations.filter(|(_, found)| !found.groups.is_empty()).collect(),
             batches: self.crew.batches.into_iter().map(|(name, batch)| (name, batch.tally)).collect(),
         }
     }
 
     /// The reasons why the search is incomplete, one per line.
-    fn undecided(&self) -> Vec<String> {
+    fn undecided_reasons(&self) -> Vec<String> {
         let mut missing: Vec<String> =
             self.unplaced.iter().map(|why| format!("no fault was injected: {why}")).collect();
         for stage in self.stages.iter().filter(|stage| !stage.complete || stage.tally.undecided > 0) {
-            let faults = plural(stage.faults, "fault");
+            let faults = count_phrase(stage.faults, "fault");
             let all = stage.tally.runs >= self.ask.seeds;
             missing.push(match (stage.tally.undecided, stage.decision, stage.rate) {
                 (0, None, Some(rate)) if all => format!(
@@ -478,11 +495,11 @@ impl Search<'_, '_, '_> {
     }
 }
 
-fn scope(plan: &Scenario, ask: &Ask, manner: Manner) -> Scope {
+fn proof_scope(plan: &Scenario, ask: &Ask, manner: Manner) -> Scope {
     Scope {
         faults: ask.faults,
         kinds: ask.kinds.iter().map(|kind| kind.entry.name).collect(),
-        without_target: without_target(plan, ask),
+        without_target: kinds_without_target(plan, ask),
         laws: ask.laws.clone(),
         seeds: ask.seeds,
         bound: ask.bound,
@@ -495,7 +512,7 @@ fn scope(plan: &Scenario, ask: &Ask, manner: Manner) -> Scope {
 }
 
 /// A hint for each fault in the scenario that was never injected, because a passing verdict does not cover it.
-fn never_struck(plan: &Scenario, stop: &AtomicBool) -> Result<Vec<String>, Failed> {
+fn unfired_fault_hints(plan: &Scenario, stop: &AtomicBool) -> Result<Vec<String>, Failed> {
     let run = || sim::run(plan, ENUMERATED_SEED, Watch { stop: Some(stop), ..Watch::default() });
     let told = |fault: &String| {
         format!(
@@ -503,16 +520,16 @@ fn never_struck(plan: &Scenario, stop: &AtomicBool) -> Result<Vec<String>, Faile
              time or phase that occurs in the upgrade's timeline."
         )
     };
-    Ok(caught(ENUMERATED_SEED, Vec::new, run)?.outcome.never_struck.iter().map(told).collect())
+    Ok(catch_failure(ENUMERATED_SEED, Vec::new, run)?.outcome.never_struck.iter().map(told).collect())
 }
 
 /// The requested fault kinds that have no target in this cluster.
-fn without_target(plan: &Scenario, ask: &Ask) -> Vec<&'static str> {
-    let without = ask.kinds.iter().filter(|kind| Aimed::in_service(&[**kind], &plan.spec).is_empty());
+fn kinds_without_target(plan: &Scenario, ask: &Ask) -> Vec<&'static str> {
+    let without = ask.kinds.iter().filter(|kind| Aimed::excluding_client_nodes(&[**kind], &plan.spec).is_empty());
     without.map(|kind| kind.entry.name).collect()
 }
 
-pub(super) fn plural(n: u32, thing: &str) -> String {
+pub(super) fn count_phrase(n: u32, thing: &str) -> String {
     match n {
         0 => format!("no {thing}"),
         1 => format!("1 {thing}"),
@@ -521,7 +538,7 @@ pub(super) fn plural(n: u32, thing: &str) -> String {
 }
 
 /// Describes each condition of a scenario's objective.
-fn says(plan: &Scenario, by_control_runs: bool) -> Vec<String> {
+fn describe_objective(plan: &Scenario, by_control_runs: bool) -> Vec<String> {
     let objective = &plan.objective;
     let mut says = Vec::new();
     let asks = |law: &str| objective.laws.contains(&law);
@@ -562,7 +579,7 @@ fn says(plan: &Scenario, by_control_runs: bool) -> Vec<String> {
 }
 
 /// Summarizes the result of a proof in one sentence.
-fn finding(
+fn summary_sentence(
     verdict: Verdict,
     ask: &Ask,
     stages: &[Stage],
@@ -574,7 +591,7 @@ fn finding(
         (Verdict::Refuted, Some(found)) => {
             let with = match found.faults {
                 0 => "with no fault injected".to_owned(),
-                n => format!("with {} injected", plural(n as u32, "fault")),
+                n => format!("with {} injected", count_phrase(n as u32, "fault")),
             };
             format!("{with}, {}", found.plans_own.message)
         }
@@ -584,11 +601,14 @@ fn finding(
         }
         (Verdict::Holds, _) if !risks.residual_risks.is_empty() => format!(
             "no flaw was found in {runs} runs with up to {}, but {}",
-            plural(ask.faults, "injected fault"),
-            plural(risks.residual_risks.len() as u32, "residual risk")
+            count_phrase(ask.faults, "injected fault"),
+            count_phrase(risks.residual_risks.len() as u32, "residual risk")
         ),
         (Verdict::Holds, _) => {
-            format!("no invariant was violated in {runs} runs with up to {}", plural(ask.faults, "injected fault"))
+            format!(
+                "no invariant was violated in {runs} runs with up to {}",
+                count_phrase(ask.faults, "injected fault")
+            )
         }
         (Verdict::Undecided, _) => format!("no verdict after {runs} runs"),
     }

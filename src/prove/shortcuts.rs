@@ -8,9 +8,9 @@ use serde::{Serialize, Serializer};
 use super::tally::Tally;
 
 /// Batch name prefixes: for class representatives, and for the cross-check sample run to the end and stopped early.
-pub(super) const STANDING: &str = "singles/";
-pub(super) const SAMPLE_WHOLE: &str = "singles-alike/";
-pub(super) const SAMPLE_FOLLOWED: &str = "singles-followed/";
+pub(super) const REPRESENTATIVE_BATCHES: &str = "singles/";
+pub(super) const FULL_RUN_BATCHES: &str = "singles-alike/";
+pub(super) const EARLY_STOP_BATCHES: &str = "singles-followed/";
 
 /// The result of cross-checking equivalence classes and early stopping on a sample of single faults.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -33,10 +33,13 @@ impl Shortcuts {
             let kinds = batches.iter().filter(|(name, _)| name.starts_with(sort)).flat_map(|(_, tally)| &tally.by_kind);
             kinds.filter(|(_, counts)| counts.refuted > 0).map(|(kind, _)| kind).collect()
         };
-        let missed_kinds = refuting(SAMPLE_WHOLE).difference(&refuting(STANDING)).map(|kind| (*kind).clone()).collect();
+        let missed_kinds = refuting(FULL_RUN_BATCHES)
+            .difference(&refuting(REPRESENTATIVE_BATCHES))
+            .map(|kind| (*kind).clone())
+            .collect();
         let mut found = Shortcuts { missed_kinds, ..Shortcuts::default() };
         for ((_, whole), (name, followed)) in batches.iter().zip(batches.iter().skip(1)) {
-            if name.starts_with(SAMPLE_FOLLOWED) {
+            if name.starts_with(EARLY_STOP_BATCHES) {
                 found.both_ways += followed.runs;
                 found.refuted_to_the_end += whole.refuted;
                 found.refuted_until_over += followed.refuted;
@@ -57,7 +60,7 @@ mod tests {
     use crate::prove::tally::Counts;
 
     #[test]
-    fn what_only_whole_runs_find_is_counted_and_named() {
+    fn refutations_that_the_shortcuts_miss_are_counted_and_named() {
         let batch = |name: &str, kind: &str, refuted| {
             let by_kind = [(kind.to_owned(), Counts { runs: 5, refuted })].into();
             (name.to_owned(), Tally { runs: 5, refuted, by_kind, ..Tally::default() })

@@ -6,9 +6,9 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::batch::{Failed, caught};
+use super::batch::{Failed, catch_failure};
 use super::classify::Classifier;
-use super::edit::{self, Step, keys};
+use super::edit::{self, PathSegment, key_path};
 use super::explain;
 use crate::base::{Id, Time};
 use crate::config::{Table, Value, ValueKind};
@@ -22,14 +22,14 @@ use crate::sim::{self, Finished, Outcome, Watch};
 const INSTEAD_OF: &str = " instead of ";
 
 /// The most runs that minimization may take.
-const TRIES: u64 = 600;
+const MAX_RUNS: u64 = 600;
 /// The most simulation events over all minimization runs. This is a few seconds of work, whatever the cluster's size.
-const EVENTS: u64 = 8_000_000;
+const MAX_TOTAL_EVENTS: u64 = 8_000_000;
 /// Above this number of workloads, minimization removes them in chunks rather than one by one.
-const FEW_APPS: usize = 8;
+const BULK_REMOVAL_THRESHOLD: usize = 8;
 
 /// Fault kinds from the smallest blast radius to the largest: a process, a pod, a node, a zone.
-const SIMPLER: [&str; 12] = [
+const KINDS_BY_BLAST_RADIUS: [&str; 12] = [
     "etcd-member-stop",
     "api-server-crash",
     "controller-manager-crash",
@@ -45,7 +45,7 @@ const SIMPLER: [&str; 12] = [
 ];
 
 /// The state of minimizing a failing run.
-pub(super) struct Shrink<'s> {
+pub(super) struct Minimizer<'s> {
     name: String,
     table: Table,
     /// The custom invariants, strategies and fault kinds, which are not in the TOML table.
@@ -73,7 +73,7 @@ pub(super) struct Shrink<'s> {
 }
 
 /// The cause of most of the lost requests in a run.
-fn mechanism(outcome: &Outcome) -> Option<String> {
+fn main_loss_cause(outcome: &Outcome) -> Option<String> {
     let mut most: Option<(&String, u64)> = None;
     for (cause, lost) in &outcome.requests.by_cause {
         if most.is_none_or(|(_, least)| *lost > least) {
@@ -85,7 +85,7 @@ fn mechanism(outcome: &Outcome) -> Option<String> {
 
 /// The first and last line of a causal chain, normalized for comparison. Drops words with digits (names and times) and
 /// the fault kind after a colon, because a simpler fault may have the same effect.
-fn ends(chain: &[String]) -> Option<[String; 2]> {
+fn chain_ends(chain: &[String]) -> Option<[String; 2]> {
     let plain = |line: &String| {
         let told = line.split(':').next().unwrap_or_default();
         let words = told.split_whitespace().filter(|word| !word.contains(|letter: char| letter.is_ascii_digit()));
@@ -94,15 +94,15 @@ fn ends(chain: &[String]) -> Option<[String; 2]> {
     Some([plain(chain.first()?), plain(chain.last()?)])
 }
 
-impl<'s> Shrink<'s> {
+impl<'s> Minimizer<'s> {
     pub(super) fn new(
         plan: (&str, &Own),
         table: Table,
         (seed, law): (u64, &str),
         (own, (classifier, calm)): (usize, (Option<&'s Classifier>, Value)),
         stop: &'s AtomicBool,
-    ) -> Shrink<'s> {
-        Shrink {
+    ) -> Minimizer<'s> {
+        Minimizer {
             name: plan.0.to_owned(),
             table,
             program: plan.1.clone(),
@@ -123,7 +123,7 @@ impl<'s> Shrink<'s> {
     }
 
     /// Parses a table as a scenario, with the custom extensions.
-    pub(super) fn plan(&self, table: &Table) -> Result<Scenario, Refused> {
+    pub(super) fn parse_scenario(&self, table: &Table) -> Result<Scenario, Refused> {
         scenario::from_table(&self.name, table.clone(), &self.program)
     }
 
@@ -135,65 +135,65 @@ impl<'s> Shrink<'s> {
         self.seed
     }
 
-    pub(super) fn done(&self) -> &[String] {
+    pub(super) fn applied_steps(&self) -> &[String] {
         &self.done
     }
 
-    pub(super) const fn tries(&self) -> u64 {
+    pub(super) const fn run_count(&self) -> u64 {
         self.tries
     }
 
     /// The number of faults that the proof injected and that are still present.
-    pub(super) fn faults(&self) -> usize {
-        edit::below(&self.table, &keys(&["fault"])).len() - self.own
+    pub(super) fn injected_fault_count(&self) -> usize {
+        edit::child_paths(&self.table, &key_path(&["fault"])).len() - self.own
     }
 
-    fn is_spent(&self) -> bool {
-        self.tries >= TRIES || self.events >= EVENTS
+    fn is_budget_spent(&self) -> bool {
+        self.tries >= MAX_RUNS || self.events >= MAX_TOTAL_EVENTS
     }
 
     /// Records the original failing run, which must have a trace. Returns its causal chain, or `None` if it does not
     /// violate the invariant.
-    pub(super) fn as_found(&mut self, found: &Finished) -> Option<Vec<String>> {
+    pub(super) fn record_original(&mut self, found: &Finished) -> Option<Vec<String>> {
         (self.tries, self.events) = (1, found.outcome.events);
-        (self.mechanism, self.ends) = (mechanism(&found.outcome), ends(&self.chain(found)));
-        self.breach(&found.outcome).map(|reason| explain::reason(found, reason))
+        (self.mechanism, self.ends) = (main_loss_cause(&found.outcome), chain_ends(&self.causal_chain(found)));
+        self.violation(&found.outcome).map(|reason| explain::reason(found, reason))
     }
 
     /// The causal chain that led to the violation.
-    fn chain(&self, finished: &Finished) -> Vec<String> {
-        let told = |reason| explain::lines(&explain::beginning(finished, reason));
-        self.breach(&finished.outcome).map(told).unwrap_or_default()
+    fn causal_chain(&self, finished: &Finished) -> Vec<String> {
+        let told = |reason| explain::indented_lines(&explain::onset_chain(finished, reason));
+        self.violation(&finished.outcome).map(told).unwrap_or_default()
     }
 
     /// The violation of the invariant being minimized, if the outcome has one.
-    fn breach<'o>(&self, outcome: &'o Outcome) -> Option<&'o Reason> {
+    fn violation<'o>(&self, outcome: &'o Outcome) -> Option<&'o Reason> {
         outcome.reasons.iter().find(|reason| outcome.verdict == Verdict::Refuted && reason.law == self.law)
     }
 
     /// Whether the candidate's causal chain starts and ends like that of the original run.
     fn has_same_causes(&mut self, table: &Table) -> Result<bool, Failed> {
-        let Ok(plan) = self.plan(table) else { return Ok(false) };
+        let Ok(plan) = self.parse_scenario(table) else { return Ok(false) };
         let watch = Watch { trace: true, stop: Some(self.stop), ..Watch::default() };
-        let finished = caught(self.seed, Vec::new, || sim::run(&plan, self.seed, watch))?;
+        let finished = catch_failure(self.seed, Vec::new, || sim::run(&plan, self.seed, watch))?;
         self.events += finished.outcome.events;
-        Ok(ends(&self.chain(&finished)) == self.ends)
+        Ok(chain_ends(&self.causal_chain(&finished)) == self.ends)
     }
 
     /// Whether the candidate meets the fault-free objective once the proof's faults are removed.
     fn holds_without_faults(&mut self, table: &Table) -> Result<bool, Failed> {
         let mut calm = table.clone();
-        for fault in edit::below(table, &keys(&["fault"])).iter().skip(self.own).rev() {
+        for fault in edit::child_paths(table, &key_path(&["fault"])).iter().skip(self.own).rev() {
             edit::remove(&mut calm, fault);
         }
         edit::set(&mut calm, "objective", self.calm.clone());
-        Ok(self.outcome(&calm)?.is_some_and(|outcome| outcome.verdict == Verdict::Holds))
+        Ok(self.simulate(&calm)?.is_some_and(|outcome| outcome.verdict == Verdict::Holds))
     }
 
     /// Whether the run still refutes the plan when it is compared with the same faults in the smaller cluster without
     /// an upgrade.
-    fn is_beyond_ordinary(&self, table: &Table, outcome: &Outcome) -> Result<bool, Failed> {
-        let (Some(classifier), Ok(plan)) = (self.classifier, self.plan(table)) else { return Ok(true) };
+    fn exceeds_control_runs(&self, table: &Table, outcome: &Outcome) -> Result<bool, Failed> {
+        let (Some(classifier), Ok(plan)) = (self.classifier, self.parse_scenario(table)) else { return Ok(true) };
         let injected = |index: usize| {
             let injection = outcome.impact.injections.iter().find(|(fault, _)| fault.index() == index);
             injection.map_or(Time::ZERO, |(_, at)| *at)
@@ -201,28 +201,28 @@ impl<'s> Shrink<'s> {
         let faults: Vec<_> =
             plan.faults.iter().enumerate().skip(self.own).map(|(index, fault)| (fault, injected(index))).collect();
         let mut outcome = outcome.clone();
-        let classifier = classifier.for_smaller(&plan);
-        caught(self.seed, Vec::new, || classifier.classify(&mut outcome, &faults, self.stop))?;
-        Ok(self.breaks(&outcome))
+        let classifier = classifier.for_minimized(&plan);
+        catch_failure(self.seed, Vec::new, || classifier.classify(&mut outcome, &faults, self.stop))?;
+        Ok(self.violates(&outcome))
     }
 
     /// Whether the main loss cause equals that of the original run. Always true for invariants that are not about
     /// requests.
-    fn loses_alike(&self, outcome: &Outcome) -> bool {
+    fn has_same_loss_cause(&self, outcome: &Outcome) -> bool {
         !matches!(self.law.as_str(), laws::NO_LOSS | laws::NO_EXPOSURE)
             || self.mechanism.is_none()
-            || mechanism(outcome) == self.mechanism
+            || main_loss_cause(outcome) == self.mechanism
     }
 
     /// Simulates a candidate. Returns `None` if it is invalid, never becomes healthy or hits a simulator error.
-    fn outcome(&mut self, table: &Table) -> Result<Option<Outcome>, Failed> {
+    fn simulate(&mut self, table: &Table) -> Result<Option<Outcome>, Failed> {
         if self.stop.load(Ordering::Relaxed) {
             return Err(Failed::Stopped);
         }
         self.tries += 1;
-        let Ok(plan) = self.plan(table) else { return Ok(None) };
+        let Ok(plan) = self.parse_scenario(table) else { return Ok(None) };
         let watch = Watch { stop: Some(self.stop), ..Watch::default() };
-        match caught(self.seed, Vec::new, || sim::run(&plan, self.seed, watch)) {
+        match catch_failure(self.seed, Vec::new, || sim::run(&plan, self.seed, watch)) {
             Ok(finished) => {
                 self.events += finished.outcome.events;
                 Ok(Some(finished.outcome))
@@ -232,24 +232,24 @@ impl<'s> Shrink<'s> {
         }
     }
 
-    fn breaks(&self, outcome: &Outcome) -> bool {
-        self.breach(outcome).is_some()
+    fn violates(&self, outcome: &Outcome) -> bool {
+        self.violation(outcome).is_some()
     }
 
     /// The candidate's outcome, if it violates the same invariant with the same main loss cause.
-    fn fails(&mut self, table: &Table) -> Result<Option<Outcome>, Failed> {
-        let outcome = self.outcome(table)?;
-        Ok(outcome.filter(|outcome| self.breaks(outcome) && self.loses_alike(outcome)))
+    fn failing_outcome(&mut self, table: &Table) -> Result<Option<Outcome>, Failed> {
+        let outcome = self.simulate(table)?;
+        Ok(outcome.filter(|outcome| self.violates(outcome) && self.has_same_loss_cause(outcome)))
     }
 
     /// Whether every injected fault is necessary: if any one fault is removed, the invariant holds.
-    fn needs_its_faults(&mut self, table: &Table) -> Result<bool, Failed> {
-        let faults = edit::below(table, &keys(&["fault"]));
+    fn needs_every_fault(&mut self, table: &Table) -> Result<bool, Failed> {
+        let faults = edit::child_paths(table, &key_path(&["fault"]));
         for fault in &faults[self.own.min(faults.len())..] {
             let mut without = table.clone();
             edit::remove(&mut without, fault);
-            let outcome = self.outcome(&without)?;
-            if outcome.is_none_or(|outcome| self.breaks(&outcome)) {
+            let outcome = self.simulate(&without)?;
+            if outcome.is_none_or(|outcome| self.violates(&outcome)) {
                 return Ok(false);
             }
         }
@@ -257,14 +257,14 @@ impl<'s> Shrink<'s> {
     }
 
     /// Adopts the candidate if it fails in the same way, and returns whether it did.
-    fn take(&mut self, table: Table, what: String) -> Result<bool, Failed> {
-        if self.is_spent() {
+    fn try_candidate(&mut self, table: Table, what: String) -> Result<bool, Failed> {
+        if self.is_budget_spent() {
             return Ok(false);
         }
-        let Some(outcome) = self.fails(&table)? else { return Ok(false) };
-        let is_same = self.needs_its_faults(&table)?
-            && (!self.holds || self.faults() == 0 || self.holds_without_faults(&table)?)
-            && self.is_beyond_ordinary(&table, &outcome)?
+        let Some(outcome) = self.failing_outcome(&table)? else { return Ok(false) };
+        let is_same = self.needs_every_fault(&table)?
+            && (!self.holds || self.injected_fault_count() == 0 || self.holds_without_faults(&table)?)
+            && self.exceeds_control_runs(&table, &outcome)?
             && self.has_same_causes(&table)?;
         if !is_same {
             return Ok(false);
@@ -276,7 +276,7 @@ impl<'s> Shrink<'s> {
 
     /// Merges the last step into an earlier one for the same key, so that only the original and final values are
     /// reported.
-    fn join_last(&mut self, key: &str) {
+    fn merge_last_step(&mut self, key: &str) {
         let Some((last, before)) = self.done.split_last() else { return };
         let Some(place) = before.iter().position(|what| what.starts_with(key)) else { return };
         let first = before[place].split(INSTEAD_OF).last().unwrap_or_default();
@@ -287,34 +287,35 @@ impl<'s> Shrink<'s> {
     }
 
     /// Applies all minimization passes until none makes progress or the budget is spent.
-    pub(super) fn all(&mut self) -> Result<(), Failed> {
-        if self.is_spent() {
+    pub(super) fn minimize(&mut self) -> Result<(), Failed> {
+        if self.is_budget_spent() {
             return Ok(());
         }
-        self.holds = self.faults() > 0 && self.holds_without_faults(&self.table.clone())?;
-        self.fewer_faults()?;
-        self.far_fewer_apps()?;
-        self.simpler_faults()?;
+        self.holds = self.injected_fault_count() > 0 && self.holds_without_faults(&self.table.clone())?;
+        self.remove_faults()?;
+        self.bulk_remove_workloads()?;
+        self.simplify_faults()?;
         loop {
             let before = self.done.len() + self.joined;
-            self.smaller_cluster()?;
-            self.smaller_load()?;
-            if self.done.len() + self.joined == before || self.is_spent() {
+            self.shrink_cluster()?;
+            self.shrink_load()?;
+            if self.done.len() + self.joined == before || self.is_budget_spent() {
                 break;
             }
         }
-        self.rounder_times()
+        self.round_fault_times()
     }
 
-    fn fewer_faults(&mut self) -> Result<(), Failed> {
+    fn remove_faults(&mut self) -> Result<(), Failed> {
         let mut index = self.own;
-        while self.faults() > 0 && index < self.own + self.faults() {
+        while self.injected_fault_count() > 0 && index < self.own + self.injected_fault_count() {
             let mut table = self.table.clone();
-            edit::remove(&mut table, &[keys(&["fault"]), vec![Step::Index(index)]].concat());
-            // `take` would require every remaining fault to be necessary, which this pass has yet to establish.
-            if let Some(outcome) = self.fails(&table)?
-                && (self.faults() > 1 || !self.holds)
-                && self.is_beyond_ordinary(&table, &outcome)?
+            edit::remove(&mut table, &[key_path(&["fault"]), vec![PathSegment::Index(index)]].concat());
+            // `try_candidate` would require every remaining fault to be necessary, which this pass has yet to
+            // establish.
+            if let Some(outcome) = self.failing_outcome(&table)?
+                && (self.injected_fault_count() > 1 || !self.holds)
+                && self.exceeds_control_runs(&table, &outcome)?
             {
                 self.table = table;
                 self.done.push("removed an unnecessary fault".to_owned());
@@ -326,22 +327,25 @@ impl<'s> Shrink<'s> {
     }
 
     /// The table paths of the faults that the proof injected.
-    fn places(&self) -> Vec<Vec<Step>> {
-        edit::below(&self.table, &keys(&["fault"])).split_off(self.own)
+    fn injected_fault_paths(&self) -> Vec<Vec<PathSegment>> {
+        edit::child_paths(&self.table, &key_path(&["fault"])).split_off(self.own)
     }
 
-    fn simpler_faults(&mut self) -> Result<(), Failed> {
-        for fault in self.places() {
+    fn simplify_faults(&mut self) -> Result<(), Failed> {
+        for fault in self.injected_fault_paths() {
             let Some(kind) = self.text_at(&fault, "kind") else { continue };
             // Custom fault kinds have no known simpler kind.
             if !CATALOG.iter().any(|known| known.entry.name == kind) {
                 continue;
             }
-            let rank = SIMPLER.iter().position(|simpler| *simpler == kind).unwrap_or(SIMPLER.len());
-            for simpler in &SIMPLER[..rank] {
+            let rank = KINDS_BY_BLAST_RADIUS
+                .iter()
+                .position(|simpler| *simpler == kind)
+                .unwrap_or(KINDS_BY_BLAST_RADIUS.len());
+            for simpler in &KINDS_BY_BLAST_RADIUS[..rank] {
                 let mut table = self.table.clone();
                 edit::set_in(&mut table, &fault, "kind", edit::text(simpler));
-                if self.take(table, format!("{simpler} instead of {kind}"))? {
+                if self.try_candidate(table, format!("{simpler} instead of {kind}"))? {
                     break;
                 }
             }
@@ -350,16 +354,16 @@ impl<'s> Shrink<'s> {
     }
 
     /// While there are many workloads, tries to remove half of them at a time, then a quarter, and so on.
-    fn far_fewer_apps(&mut self) -> Result<(), Failed> {
-        let apps = |table: &Table| edit::below(table, &keys(&["app"]));
+    fn bulk_remove_workloads(&mut self) -> Result<(), Failed> {
+        let apps = |table: &Table| edit::child_paths(table, &key_path(&["app"]));
         let (all, told) = (apps(&self.table).len(), self.done.len());
         let mut size = all.div_ceil(2);
-        while size > 1 && apps(&self.table).len() > FEW_APPS {
+        while size > 1 && apps(&self.table).len() > BULK_REMOVAL_THRESHOLD {
             for some in apps(&self.table).rchunks(size) {
                 let mut table = self.table.clone();
                 some.iter().for_each(|app| _ = edit::remove(&mut table, app));
                 let what = format!("removed {} of {all} workloads", all - apps(&table).len());
-                if self.take(table, what)? {
+                if self.try_candidate(table, what)? {
                     self.done.drain(told..self.done.len() - 1);
                 }
             }
@@ -368,56 +372,56 @@ impl<'s> Shrink<'s> {
         Ok(())
     }
 
-    fn smaller_cluster(&mut self) -> Result<(), Failed> {
-        for path in edit::below(&self.table, &keys(&["app"])).into_iter().rev() {
-            self.without(&path)?;
+    fn shrink_cluster(&mut self) -> Result<(), Failed> {
+        for path in edit::child_paths(&self.table, &key_path(&["app"])).into_iter().rev() {
+            self.try_remove(&path)?;
         }
-        for path in edit::below(&self.table, &keys(&["node_pool"])).into_iter().rev() {
-            self.without(&path)?;
+        for path in edit::child_paths(&self.table, &key_path(&["node_pool"])).into_iter().rev() {
+            self.try_remove(&path)?;
         }
         // Without an injected fault, keep the sizes: shrinking to one replica, for example, would fail for a trivial
         // reason.
-        if self.faults() == 0 {
+        if self.injected_fault_count() == 0 {
             return Ok(());
         }
-        for pool in edit::below(&self.table, &keys(&["node_pool"])) {
-            self.fewer(&[pool, keys(&["count"])].concat())?;
+        for pool in edit::child_paths(&self.table, &key_path(&["node_pool"])) {
+            self.try_lower_count(&[pool, key_path(&["count"])].concat())?;
         }
-        for app in edit::below(&self.table, &keys(&["app"])) {
-            self.fewer(&[app, keys(&["replicas"])].concat())?;
+        for app in edit::child_paths(&self.table, &key_path(&["app"])) {
+            self.try_lower_count(&[app, key_path(&["replicas"])].concat())?;
         }
         // A quorum violation depends on the number of etcd members, so keep that number.
         if self.law != laws::ETCD_QUORUM {
-            self.fewer(&keys(&["cluster", "control_plane", "replicas"]))?;
+            self.try_lower_count(&key_path(&["cluster", "control_plane", "replicas"]))?;
         }
         Ok(())
     }
 
-    fn smaller_load(&mut self) -> Result<(), Failed> {
-        for app in edit::below(&self.table, &keys(&["app"])) {
-            let groups = [app, keys(&["traffic"])].concat();
-            for path in edit::below(&self.table, &groups).into_iter().rev() {
-                self.without(&path)?;
+    fn shrink_load(&mut self) -> Result<(), Failed> {
+        for app in edit::child_paths(&self.table, &key_path(&["app"])) {
+            let groups = [app, key_path(&["traffic"])].concat();
+            for path in edit::child_paths(&self.table, &groups).into_iter().rev() {
+                self.try_remove(&path)?;
             }
-            for group in edit::below(&self.table, &groups) {
-                self.fewer(&[group, keys(&["rps"])].concat())?;
+            for group in edit::child_paths(&self.table, &groups) {
+                self.try_lower_count(&[group, key_path(&["rps"])].concat())?;
             }
         }
         Ok(())
     }
 
-    fn without(&mut self, path: &[Step]) -> Result<(), Failed> {
+    fn try_remove(&mut self, path: &[PathSegment]) -> Result<(), Failed> {
         let mut table = self.table.clone();
         if edit::remove(&mut table, path) {
-            self.take(table, format!("removed {}", edit::written(path)))?;
+            self.try_candidate(table, format!("removed {}", edit::format_path(path)))?;
         }
         Ok(())
     }
 
     /// Tries to lower the count at this path to 1, 2, 3 or half its value.
-    fn fewer(&mut self, path: &[Step]) -> Result<(), Failed> {
+    fn try_lower_count(&mut self, path: &[PathSegment]) -> Result<(), Failed> {
         let mut table = self.table.clone();
-        let Some(Value { kind: ValueKind::Integer(now), .. }) = edit::at(&mut table, path) else { return Ok(()) };
+        let Some(Value { kind: ValueKind::Integer(now), .. }) = edit::get_mut(&mut table, path) else { return Ok(()) };
         let now = *now;
         let mut sizes = vec![1, 2, 3, now / 2];
         sizes.retain(|size| (1..now).contains(size));
@@ -425,30 +429,30 @@ impl<'s> Shrink<'s> {
         sizes.dedup();
         for size in sizes {
             let mut table = self.table.clone();
-            if let Some(value) = edit::at(&mut table, path) {
+            if let Some(value) = edit::get_mut(&mut table, path) {
                 value.kind = ValueKind::Integer(size);
             }
-            let key = format!("{} = ", edit::written(path));
-            if self.take(table, format!("{key}{size}{INSTEAD_OF}{now}"))? {
-                self.join_last(&key);
+            let key = format!("{} = ", edit::format_path(path));
+            if self.try_candidate(table, format!("{key}{size}{INSTEAD_OF}{now}"))? {
+                self.merge_last_step(&key);
                 break;
             }
         }
         Ok(())
     }
 
-    fn text_at(&self, path: &[Step], key: &str) -> Option<String> {
+    fn text_at(&self, path: &[PathSegment], key: &str) -> Option<String> {
         let mut table = self.table.clone();
-        match &edit::at(&mut table, &[path.to_vec(), keys(&[key])].concat())?.kind {
+        match &edit::get_mut(&mut table, &[path.to_vec(), key_path(&[key])].concat())?.kind {
             ValueKind::String(text) => Some(text.clone()),
             _ => None,
         }
     }
 
     /// Tries to round each fault's time to whole minutes, tens of seconds, seconds or tenths of a second.
-    fn rounder_times(&mut self) -> Result<(), Failed> {
+    fn round_fault_times(&mut self) -> Result<(), Failed> {
         const UNITS: [u64; 4] = [60_000, 10_000, 1_000, 100];
-        for fault in self.places() {
+        for fault in self.injected_fault_paths() {
             for key in ["offset", "at"] {
                 let Some(text) = self.text_at(&fault, key) else { continue };
                 let Ok(span) = crate::config::quantity::span(&text) else { continue };
@@ -458,10 +462,10 @@ impl<'s> Shrink<'s> {
                     let mut table = self.table.clone();
                     let moment = crate::base::Span::millis(rounder).to_string();
                     match (key, rounder) {
-                        ("offset", 0) => edit::remove(&mut table, &[fault.clone(), keys(&[key])].concat()),
+                        ("offset", 0) => edit::remove(&mut table, &[fault.clone(), key_path(&[key])].concat()),
                         _ => edit::set_in(&mut table, &fault, key, edit::text(&moment)),
                     };
-                    if self.take(table, format!("{key} = {moment} instead of {text}"))? {
+                    if self.try_candidate(table, format!("{key} = {moment} instead of {text}"))? {
                         break;
                     }
                 }
@@ -476,7 +480,7 @@ mod tests {
     use super::*;
 
     /// A workload without a preStop hook, which refuses requests when drained, and a worker that loses power.
-    const EXPOSED: &str = r#"schema = 1
+    const NO_PRE_STOP_SCENARIO: &str = r#"schema = 1
 name = "exposed"
 [cluster]
 version = { from = "1.14.10", to = "1.15.7" }
@@ -502,36 +506,44 @@ target = "workers-2"
 at = "workers-1:gate"
 "#;
 
-    fn table() -> Table {
-        scenario::parse("exposed.toml", EXPOSED, &[], None).unwrap_or_else(|refused| panic!("{refused}")).table
+    fn scenario_table() -> Table {
+        scenario::parse("exposed.toml", NO_PRE_STOP_SCENARIO, &[], None)
+            .unwrap_or_else(|refused| panic!("{refused}"))
+            .table
     }
 
     #[test]
-    fn a_fault_without_which_the_law_breaks_in_another_way_is_not_what_it_takes() {
+    fn a_fault_is_unnecessary_if_the_invariant_also_fails_without_it() {
         let stop = AtomicBool::new(false);
-        let table = table();
-        let mut shrink = Shrink::new(
+        let table = scenario_table();
+        let mut shrink = Minimizer::new(
             ("exposed", &Own::new()),
             table.clone(),
             (1, "no-exposure"),
             (0, (None, edit::table(vec![]))),
             &stop,
         );
-        let found = sim::run(&shrink.plan(&table).expect("it is valid"), 1, Watch::default()).expect("it runs");
-        assert!(shrink.as_found(&found).is_some());
+        let found =
+            sim::run(&shrink.parse_scenario(&table).expect("it is valid"), 1, Watch::default()).expect("it runs");
+        assert!(shrink.record_original(&found).is_some());
         let mut calm = table.clone();
-        edit::remove(&mut calm, &keys(&["fault"]));
-        let with = shrink.outcome(&table).expect("it runs").and_then(|outcome| mechanism(&outcome));
-        let without = shrink.outcome(&calm).expect("it runs").and_then(|outcome| mechanism(&outcome));
+        edit::remove(&mut calm, &key_path(&["fault"]));
+        let with = shrink.simulate(&table).expect("it runs").and_then(|outcome| main_loss_cause(&outcome));
+        let without = shrink.simulate(&calm).expect("it runs").and_then(|outcome| main_loss_cause(&outcome));
         assert!(without.is_some() && with != without, "with {with:?}, without {without:?}");
-        assert!(!shrink.needs_its_faults(&table).expect("it runs"));
+        assert!(!shrink.needs_every_fault(&table).expect("it runs"));
     }
 
     #[test]
-    fn it_stops_when_it_is_told_to() {
+    fn minimization_stops_when_cancelled() {
         let stop = AtomicBool::new(true);
-        let mut shrink =
-            Shrink::new(("exposed", &Own::new()), table(), (1, "no-exposure"), (0, (None, edit::table(vec![]))), &stop);
-        assert!(matches!(shrink.all(), Err(Failed::Stopped)));
+        let mut shrink = Minimizer::new(
+            ("exposed", &Own::new()),
+            scenario_table(),
+            (1, "no-exposure"),
+            (0, (None, edit::table(vec![]))),
+            &stop,
+        );
+        assert!(matches!(shrink.minimize(), Err(Failed::Stopped)));
     }
 }

@@ -7,13 +7,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use serde::Serialize;
 
 use super::alike::{Manner, Reach};
-use super::batch::{Crew, Failed, Ran, added, caught, in_time};
+use super::batch::{BatchRunner, Failed, RunResult, aggregate_runs, catch_failure, none_if_timed_out};
 use super::classify::Classifier;
-use super::forks::{Branch, Fork, Forks, Ground};
+use super::fault_order::FaultPass;
+use super::forks::{Fork, ForkGenerator, ForkInjection, SingleFaultContext};
 use super::progress;
-use super::shortcuts::{SAMPLE_FOLLOWED, SAMPLE_WHOLE, STANDING};
-use super::tally::{Batch, Seen, Sum, Tally};
-use super::worst::Round;
+use super::shortcuts::{EARLY_STOP_BATCHES, FULL_RUN_BATCHES, REPRESENTATIVE_BATCHES};
+use super::tally::{BatchResult, Seen, Sum, Tally};
 use crate::base::Time;
 use crate::fault::FaultSpec;
 use crate::scenario::Scenario;
@@ -23,8 +23,8 @@ pub use super::forks::WHOLE;
 
 /// The minimum injections per batch; those of one injection point stay together. The first batches are smaller, so that
 /// an early refutation is reported quickly.
-const BATCH: usize = 1024;
-const FIRST_BATCH: usize = 32;
+const INJECTIONS_PER_BATCH: usize = 1024;
+const INJECTIONS_IN_FIRST_BATCH: usize = 32;
 
 /// The result of enumerating single faults.
 #[derive(Clone, Debug)]
@@ -55,9 +55,13 @@ pub struct Alike {
 }
 
 /// Enumerates single faults, and returns a partial result if the time budget runs out.
-pub(super) fn singles(ground: &Ground<'_>, manner: Manner, crew: &mut Crew<'_, '_>) -> Result<Singles, Failed> {
+pub(super) fn enumerate_single_faults(
+    ground: &SingleFaultContext<'_>,
+    manner: Manner,
+    crew: &mut BatchRunner<'_, '_>,
+) -> Result<Singles, Failed> {
     let (mut sum, mut alike) = (Sum::default(), Alike::default());
-    let complete = in_time(enumerate(ground, manner, (&mut sum, &mut alike), crew))?.unwrap_or(false);
+    let complete = none_if_timed_out(run_batches(ground, manner, (&mut sum, &mut alike), crew))?.unwrap_or(false);
     Ok(Singles {
         instants: ground.instants.count(),
         aimed: ground.aimed.len() as u64,
@@ -69,35 +73,37 @@ pub(super) fn singles(ground: &Ground<'_>, manner: Manner, crew: &mut Crew<'_, '
 }
 
 /// Runs the batches of single faults in order, and returns whether all batches were run.
-fn enumerate(
-    ground: &Ground<'_>,
+fn run_batches(
+    ground: &SingleFaultContext<'_>,
     manner: Manner,
     (sum, alike): (&mut Sum, &mut Alike),
-    crew: &mut Crew<'_, '_>,
+    crew: &mut BatchRunner<'_, '_>,
 ) -> Result<bool, Failed> {
     let (mut number, mut placed) = (0_u32, 0);
-    let has_any = |round: &&Round| ground.aimed.iter().any(|aimed| round.has(aimed.kind));
-    for round in Round::of(manner.fail_fast).iter().filter(has_any) {
-        let (mut forks, left_out) = (Forks::new(ground, manner.reach, *round)?, alike.left_out);
-        crew.tell(progress::SINGLE_FAULTS, placed, ground.placements());
-        while let Some(batch) = forks.next_batch(BATCH.min(FIRST_BATCH << number.min(16)), crew.stop())? {
-            let standing: Vec<Branch<'_>> = batch.iter().flat_map(Fork::standing).collect();
-            sum.add_tally(&run_batch((STANDING, number), ground, ground.calm.as_ref(), &standing, crew)?);
+    let has_any = |round: &&FaultPass| ground.aimed.iter().any(|aimed| round.includes(aimed.kind));
+    for round in FaultPass::for_search(manner.fail_fast).iter().filter(has_any) {
+        let (mut forks, left_out) = (ForkGenerator::new(ground, manner.reach, *round)?, alike.left_out);
+        crew.report_progress(progress::SINGLE_FAULTS_STAGE, placed, ground.injection_count());
+        while let Some(batch) =
+            forks.next_batch(INJECTIONS_PER_BATCH.min(INJECTIONS_IN_FIRST_BATCH << number.min(16)), crew.stop_flag())?
+        {
+            let standing: Vec<ForkInjection<'_>> = batch.iter().flat_map(Fork::representatives).collect();
+            sum.add_tally(&run_batch((REPRESENTATIVE_BATCHES, number), ground, ground.calm.as_ref(), &standing, crew)?);
             alike.left_out = left_out + forks.left_out;
-            let sample: Vec<Branch<'_>> = batch.iter().flat_map(Fork::sample).collect();
+            let sample: Vec<ForkInjection<'_>> = batch.iter().flat_map(Fork::cross_checks).collect();
             if !sample.is_empty() {
-                let whole = run_batch((SAMPLE_WHOLE, number), ground, None, &sample, crew)?;
+                let whole = run_batch((FULL_RUN_BATCHES, number), ground, None, &sample, crew)?;
                 (alike.checked, alike.refuted) = (alike.checked + whole.runs, alike.refuted + whole.refuted);
                 sum.add_tally(&whole);
                 if let Some(calm) = &ground.calm {
-                    run_batch((SAMPLE_FOLLOWED, number), ground, Some(calm), &sample, crew)?;
+                    run_batch((EARLY_STOP_BATCHES, number), ground, Some(calm), &sample, crew)?;
                 }
             }
             if manner.fail_fast && sum.so_far().refuted > 0 {
                 return Ok(false);
             }
             number += 1;
-            crew.tell(progress::SINGLE_FAULTS, placed + forks.placed, ground.placements());
+            crew.report_progress(progress::SINGLE_FAULTS_STAGE, placed + forks.placed, ground.injection_count());
         }
         (alike.left_out, placed) = (left_out + forks.left_out, placed + forks.placed);
     }
@@ -106,48 +112,49 @@ fn enumerate(
 
 fn run_batch(
     (name, number): (&str, u32),
-    ground: &Ground<'_>,
+    ground: &SingleFaultContext<'_>,
     calm: Option<&Calm>,
-    branches: &[Branch<'_>],
-    crew: &mut Crew<'_, '_>,
+    branches: &[ForkInjection<'_>],
+    crew: &mut BatchRunner<'_, '_>,
 ) -> Result<Tally, Failed> {
-    match crew.is_over() {
+    match crew.check_time_budget() {
         true => Err(Failed::Over),
         false => crew
-            .batch((&format!("{name}{number}"), 0), |crew| run_all(ground, calm, branches, crew))
+            .run_or_load_batch((&format!("{name}{number}"), 0), |crew| run_injections(ground, calm, branches, crew))
             .map(|batch| batch.tally),
     }
 }
 
-fn run_all(
-    ground: &Ground<'_>,
+fn run_injections(
+    ground: &SingleFaultContext<'_>,
     calm: Option<&Calm>,
-    branches: &[Branch<'_>],
-    crew: &Crew<'_, '_>,
-) -> Result<Batch, Failed> {
-    let (stop, plan) = (crew.stop(), ground.plan);
-    let one = |(fork, placed): &Branch<'_>| -> Ran {
+    branches: &[ForkInjection<'_>],
+    crew: &BatchRunner<'_, '_>,
+) -> Result<BatchResult, Failed> {
+    let (stop, plan) = (crew.stop_flag(), ground.plan);
+    let one = |(fork, placed): &ForkInjection<'_>| -> RunResult {
         if stop.load(Ordering::Relaxed) {
             return Err(Failed::Stopped);
         }
-        let fault = ground.fault(placed);
-        let run = || seen(|| fork.branch(&fault), &[(&fault, fork.at)], (plan, ground.classifier), calm, stop);
-        caught(ground.seed, || vec![fault.keys(&plan.spec)], run)
+        let fault = ground.fault_spec(placed);
+        let run =
+            || simulate_fork(|| fork.with_fault(&fault), &[(&fault, fork.at)], (plan, ground.classifier), calm, stop);
+        catch_failure(ground.seed, || vec![fault.keys(&plan.spec)], run)
     };
     let (mut places, mut distinct) = (BTreeMap::new(), Vec::new());
     for &(fork, placed) in branches {
-        places.entry(fork.key(placed)).or_insert_with(|| {
+        places.entry(fork.run_key(placed)).or_insert_with(|| {
             distinct.push((fork, placed));
             distinct.len() - 1
         });
     }
-    let ran = crew.side_by_side(&distinct, one);
-    added(branches.iter().map(|(fork, placed)| ran[places[&fork.key(placed)]].clone()))
+    let ran = crew.map_parallel(&distinct, one);
+    aggregate_runs(branches.iter().map(|(fork, placed)| ran[places[&fork.run_key(placed)]].clone()))
 }
 
 /// Simulates and classifies a forked run with these faults. If `calm` is given, the run may stop early once it has
 /// recovered.
-pub(super) fn seen(
+pub(super) fn simulate_fork(
     branch: impl Fn() -> Simulation,
     faults: &[(&FaultSpec, Time)],
     (plan, classifier): (&Scenario, &Classifier),
@@ -155,11 +162,12 @@ pub(super) fn seen(
     stop: &AtomicBool,
 ) -> Result<Seen, InternalError> {
     let watch = Watch { stop: Some(stop), ..Watch::default() };
-    let followed = calm.map(|calm| branch().briefly().follow_once(plan, calm, watch)).transpose()?.flatten();
+    let followed =
+        calm.map(|calm| branch().without_details().run_until_recovered(plan, calm, watch)).transpose()?.flatten();
     let (finished, followed) = match followed {
         Some(ended) => ended,
-        None => (branch().briefly().complete(plan, watch)?, false),
+        None => (branch().without_details().complete(plan, watch)?, false),
     };
-    let seen = Seen::beyond(finished.outcome, faults, classifier, &plan.spec, stop)?;
-    Ok(if followed { seen.until_over() } else { seen })
+    let seen = Seen::classified(finished.outcome, faults, classifier, &plan.spec, stop)?;
+    Ok(if followed { seen.stopped_early() } else { seen })
 }

@@ -32,19 +32,19 @@ impl Point {
         let whole = |seconds: f64| libm::ceil(seconds.max(0.0)) as u64;
         let completed = outcome.upgrade.result == UpgradeResult::Completed;
         Point {
-            lost: three_digits(outcome.requests.lost),
+            lost: to_three_significant_digits(outcome.requests.lost),
             seconds: completed.then(|| whole(outcome.upgrade.seconds)),
             first_lost: outcome.requests.first_lost_s.map(whole),
         }
     }
 
     /// Drops the duration, for a run that was cut short before its upgrade ended.
-    pub(super) fn without_end(self) -> Point {
+    pub(super) fn without_duration(self) -> Point {
         Point { seconds: None, ..self }
     }
 }
 
-fn three_digits(value: u64) -> u64 {
+fn to_three_significant_digits(value: u64) -> u64 {
     let mut scale = 1;
     while value / scale > 999 {
         scale *= 10;
@@ -89,7 +89,7 @@ mod tests {
 
     #[test]
     fn merged_sweeps_equal_one_sweep_of_all_runs() {
-        let point = |lost, first_lost| Point { lost: three_digits(lost), seconds: Some(60), first_lost };
+        let point = |lost, first_lost| Point { lost: to_three_significant_digits(lost), seconds: Some(60), first_lost };
         let points = [point(0, None), point(7, Some(12)), point(123_456, Some(12)), point(0, None)];
         let mut all = Sweep::default();
         points.iter().for_each(|point| all.add(*point));

@@ -5,10 +5,10 @@ use std::sync::atomic::AtomicBool;
 
 use serde::{Deserialize, Serialize};
 
-use super::classify::{Classified, Classifier};
+use super::classify::{Classification, Classifier};
 use super::cost::{Cost, Ordinary};
 use super::sweep::{Point, Sweep};
-use super::violations::{Key, Violation, Violations};
+use super::violations::{Violation, ViolationKey, Violations};
 use crate::base::Time;
 use crate::fault::FaultSpec;
 use crate::observe::laws;
@@ -90,7 +90,7 @@ pub struct Witness {
 
 impl Witness {
     /// The sort key that puts the clearest refutation first.
-    fn place(&self) -> (usize, std::cmp::Reverse<u64>) {
+    fn sort_key(&self) -> (usize, std::cmp::Reverse<u64>) {
         let law = laws::CATALOG.iter().position(|law| law.name() == self.law).unwrap_or(usize::MAX);
         let ordinary = self.ordinary.as_ref().map_or(0, |cost| cost.exposed);
         (law, std::cmp::Reverse(self.exposed_ns.saturating_sub(ordinary)))
@@ -113,8 +113,8 @@ impl Tally {
         !self.by_kind.is_empty() && (self.refuted > 0 || !self.ordinary.is_empty())
     }
 
-    fn show(&mut self, witness: &Witness) {
-        if self.first.as_ref().is_none_or(|shown| witness.place() < shown.place()) {
+    fn keep_clearest_witness(&mut self, witness: &Witness) {
+        if self.first.as_ref().is_none_or(|shown| witness.sort_key() < shown.sort_key()) {
             self.first = Some(witness.clone());
         }
     }
@@ -169,14 +169,14 @@ impl Seen {
     }
 
     /// Summarizes a run with these faults, excusing the harm that they also do without an upgrade.
-    pub(super) fn beyond(
+    pub(super) fn classified(
         mut outcome: Outcome,
         faults: &[(&FaultSpec, Time)],
         classifier: &Classifier,
         spec: &Spec,
         stop: &AtomicBool,
     ) -> Result<Seen, InternalError> {
-        let Classified { ordinary: cost, violations } = classifier.classify(&mut outcome, faults, stop)?;
+        let Classification { ordinary: cost, violations } = classifier.classify(&mut outcome, faults, stop)?;
         let specs: Vec<&FaultSpec> = faults.iter().map(|(fault, _)| *fault).collect();
         let mut seen = Seen { violations, ..Seen::of(&outcome, &specs, spec) };
         seen.ordinary =
@@ -188,12 +188,12 @@ impl Seen {
     }
 
     /// Marks the run as stopped early after recovery, which leaves the duration of its upgrade unknown.
-    pub(super) fn until_over(self) -> Seen {
-        Seen { followed: true, point: self.point.without_end(), ..self }
+    pub(super) fn stopped_early(self) -> Seen {
+        Seen { followed: true, point: self.point.without_duration(), ..self }
     }
 
     /// Whether the run has a violation with this key.
-    pub(super) fn has(&self, key: &Key) -> bool {
+    pub(super) fn has_violation(&self, key: &ViolationKey) -> bool {
         self.violations.iter().any(|violation| violation.key == *key)
     }
 
@@ -205,7 +205,7 @@ impl Seen {
 
 /// The results of one batch of runs.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Batch {
+pub(super) struct BatchResult {
     pub(super) tally: Tally,
     pub(super) violations: Violations,
 }
@@ -229,7 +229,7 @@ impl Sum {
         tally.undecided += u64::from(seen.verdict == Verdict::Undecided);
         tally.exposed_max = tally.exposed_max.max(seen.exposed);
         tally.lost_max = tally.lost_max.max(seen.lost);
-        tally.margin_min = least(tally.margin_min, seen.margin);
+        tally.margin_min = min_of_known(tally.margin_min, seen.margin);
         tally.sweep.add(seen.point);
         if let Some(ordinary) = seen.ordinary {
             tally.ordinary.entry(seen.kinds.clone()).or_default().add(ordinary);
@@ -241,7 +241,7 @@ impl Sum {
         }
         if let Some(witness) = seen.witness {
             *tally.by_law.entry(witness.law.clone()).or_default() += 1;
-            tally.show(&witness);
+            tally.keep_clearest_witness(&witness);
         }
         self.violations.add_run(seen.violations);
         self.digest.update(seen.digest.as_bytes());
@@ -258,7 +258,7 @@ impl Sum {
         tally.undecided = tally.undecided.saturating_add(other.undecided);
         tally.exposed_max = tally.exposed_max.max(other.exposed_max);
         tally.lost_max = tally.lost_max.max(other.lost_max);
-        tally.margin_min = least(tally.margin_min, other.margin_min);
+        tally.margin_min = min_of_known(tally.margin_min, other.margin_min);
         tally.sweep.add_sweep(&other.sweep);
         for (kinds, counts) in &other.by_kind {
             let sum = tally.by_kind.entry(kinds.clone()).or_default();
@@ -273,7 +273,7 @@ impl Sum {
             *sum = sum.saturating_add(*count);
         }
         if let Some(witness) = &other.first {
-            tally.show(witness);
+            tally.keep_clearest_witness(witness);
         }
         self.digest.update(other.digest.as_bytes());
     }
@@ -284,8 +284,8 @@ impl Sum {
     }
 
     /// The tally and the violations of the runs that were added one by one.
-    pub(super) fn into_batch(mut self) -> Batch {
-        Batch { violations: std::mem::take(&mut self.violations), tally: self.finish() }
+    pub(super) fn into_batch(mut self) -> BatchResult {
+        BatchResult { violations: std::mem::take(&mut self.violations), tally: self.finish() }
     }
 
     /// Computes the digest and returns the totals.
@@ -299,7 +299,7 @@ fn is_none(count: &u64) -> bool {
     *count == 0
 }
 
-fn least(one: Option<i64>, other: Option<i64>) -> Option<i64> {
+fn min_of_known(one: Option<i64>, other: Option<i64>) -> Option<i64> {
     match (one, other) {
         (Some(one), Some(other)) => Some(one.min(other)),
         (one, other) => one.or(other),

@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::control::Injected;
+use super::control::InjectedFault;
 use super::tally::FaultKeys;
 use crate::fault::Target;
 use crate::observe::laws;
@@ -11,7 +11,7 @@ use crate::observe::laws;
 /// Why a run did more harm than the same faults without an upgrade.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Class {
+pub(crate) enum ViolationClass {
     /// Harm that a different upgrade plan could avoid.
     Flaw,
     /// Harm from a leader failover or an API reconnection, which no upgrade plan avoids.
@@ -35,7 +35,7 @@ pub enum Measure {
 
 /// A run that shows a violation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Example {
+pub(crate) struct ViolatingRun {
     pub(super) seed: u64,
     pub(super) faults: Vec<FaultKeys>,
     /// When the first fault was injected.
@@ -57,21 +57,21 @@ pub(crate) struct Example {
     pub(super) lost: u64,
 }
 
-impl Example {
+impl ViolatingRun {
     /// The harm beyond what the same faults do without an upgrade, in nanoseconds.
     pub(super) fn extra_ns(&self) -> u64 {
         self.observed_ns.saturating_sub(self.control_ns.unwrap_or(0))
     }
 
     /// The sort key for severity. Greater is worse.
-    pub(super) fn rank(&self) -> (Measure, u64) {
+    pub(super) fn severity_key(&self) -> (Measure, u64) {
         (self.measure, self.extra_ns())
     }
 
     /// Describes the harm with and without the upgrade, as a clause.
-    pub(super) fn harm(&self) -> String {
+    pub(super) fn describe_harm(&self) -> String {
         let subject = self.workload.as_ref().map_or_else(|| "the cluster".to_owned(), |app| format!("workload {app}"));
-        let (observed, lost) = (seconds(self.observed_ns), self.lost);
+        let (observed, lost) = (format_seconds(self.observed_ns), self.lost);
         let (harm, control) = match self.measure {
             Measure::TimeAtRisk => ("is at risk of dropping requests", "puts requests at risk"),
             Measure::TotalOutage => ("has a total outage", "causes a total outage"),
@@ -85,14 +85,14 @@ impl Example {
             (None, _) => String::new(),
             (Some(0), Measure::TotalOutage) => format!("; without an upgrade, {fault} causes no total outage"),
             (Some(0), _) => format!("; without an upgrade, {fault} puts no request at risk"),
-            (Some(most), _) => format!("; without an upgrade, {fault} {control} for up to {}", seconds(most)),
+            (Some(most), _) => format!("; without an upgrade, {fault} {control} for up to {}", format_seconds(most)),
         };
         format!("{subject} {harm} for {observed} ({lost} lost in this run){control}")
     }
 }
 
 /// Nanoseconds as text, such as `74.1 s`.
-fn seconds(nanos: u64) -> String {
+fn format_seconds(nanos: u64) -> String {
     match nanos {
         1..50_000_000 => "less than 0.1 s".to_owned(),
         _ => format!("{:.1} s", nanos as f64 / 1e9),
@@ -101,8 +101,8 @@ fn seconds(nanos: u64) -> String {
 
 /// Groups the violations of runs that differ only in seed, target and injection time.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(super) struct Key {
-    pub(super) class: Class,
+pub(super) struct ViolationKey {
+    pub(super) class: ViolationClass,
     /// The number of injected faults.
     pub(super) faults: u32,
     /// For avoidable harm (a flaw), the violated invariant and the measure.
@@ -118,16 +118,16 @@ pub(super) struct Key {
 /// One violation in one run.
 #[derive(Clone, Debug)]
 pub(super) struct Violation {
-    pub(super) key: Key,
-    pub(super) example: Example,
+    pub(super) key: ViolationKey,
+    pub(super) example: ViolatingRun,
 }
 
 impl Violation {
-    pub(super) fn new(class: Class, faults: &[Injected<'_>], example: Example) -> Violation {
-        let flaw = Some(&example).filter(|_| class == Class::Flaw);
+    pub(super) fn new(class: ViolationClass, faults: &[InjectedFault<'_>], example: ViolatingRun) -> Violation {
+        let flaw = Some(&example).filter(|_| class == ViolationClass::Flaw);
         let mut kinds: Vec<&str> = faults.iter().map(|(fault, _)| fault.kind.entry.name).collect();
         kinds.sort_unstable();
-        let key = Key {
+        let key = ViolationKey {
             class,
             faults: faults.len() as u32,
             harm: flaw.map(|flaw| (flaw.invariant.clone(), flaw.measure)),
@@ -139,20 +139,20 @@ impl Violation {
     }
 }
 
-/// The violations with one [`Key`].
+/// The violations with one [`ViolationKey`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Group {
-    pub(super) key: Key,
+pub(super) struct ViolationGroup {
+    pub(super) key: ViolationKey,
     pub(super) runs: u64,
     /// The first and last injection time.
     pub(super) between_ns: [u64; 2],
     /// The worst run, or the first of several equally bad runs.
-    pub(super) worst: Example,
+    pub(super) worst: ViolatingRun,
 }
 
 /// The worst violation of a single fault of one kind that was injected in one second of the upgrade.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Mark {
+pub(crate) struct RiskPlotPoint {
     pub(crate) kind: String,
     pub(crate) second: u64,
     pub(crate) is_flaw: bool,
@@ -169,23 +169,23 @@ pub struct Violations {
     /// The number of runs with only unavoidable harm (a residual risk).
     pub(super) residual: u64,
     /// The violations grouped by mechanism and fault kinds, sorted by key.
-    pub(super) groups: Vec<Group>,
+    pub(super) groups: Vec<ViolationGroup>,
     /// The points of the risk plot, sorted by fault kind and second.
-    pub(super) marks: Vec<Mark>,
+    pub(super) marks: Vec<RiskPlotPoint>,
 }
 
 impl Violations {
     /// Adds the violations of one run.
     pub(super) fn add_run(&mut self, run: Vec<Violation>) {
         let Some(first) = run.first() else { return };
-        let is_flaw = first.key.class == Class::Flaw;
+        let is_flaw = first.key.class == ViolationClass::Flaw;
         *(if is_flaw { &mut self.flawed } else { &mut self.residual }) += 1;
         for Violation { key, example } in run {
             if key.faults == 1 {
                 let (second, extra_ms) = (example.at_ns / 1_000_000_000, example.extra_ns().div_ceil(1_000_000));
-                self.add_mark(&Mark { kind: key.kinds.clone(), second, is_flaw, extra_ms });
+                self.add_mark(&RiskPlotPoint { kind: key.kinds.clone(), second, is_flaw, extra_ms });
             }
-            self.add_group(&Group { key, runs: 1, between_ns: [example.at_ns; 2], worst: example });
+            self.add_group(&ViolationGroup { key, runs: 1, between_ns: [example.at_ns; 2], worst: example });
         }
     }
 
@@ -197,11 +197,11 @@ impl Violations {
         other.marks.iter().for_each(|mark| self.add_mark(mark));
     }
 
-    pub(super) fn group(&self, key: &Key) -> Option<&Group> {
+    pub(super) fn group(&self, key: &ViolationKey) -> Option<&ViolationGroup> {
         self.groups.binary_search_by(|group| group.key.cmp(key)).ok().map(|index| &self.groups[index])
     }
 
-    fn add_group(&mut self, other: &Group) {
+    fn add_group(&mut self, other: &ViolationGroup) {
         match self.groups.binary_search_by(|group| group.key.cmp(&other.key)) {
             Err(index) => self.groups.insert(index, other.clone()),
             Ok(index) => {
@@ -209,14 +209,14 @@ impl Violations {
                 group.runs = group.runs.saturating_add(other.runs);
                 let ([first, last], [other_first, other_last]) = (group.between_ns, other.between_ns);
                 group.between_ns = [first.min(other_first), last.max(other_last)];
-                if other.worst.rank() > group.worst.rank() {
+                if other.worst.severity_key() > group.worst.severity_key() {
                     group.worst = other.worst.clone();
                 }
             }
         }
     }
 
-    fn add_mark(&mut self, other: &Mark) {
+    fn add_mark(&mut self, other: &RiskPlotPoint) {
         match self.marks.binary_search_by(|mark| (&mark.kind, mark.second).cmp(&(&other.kind, other.second))) {
             Err(index) => self.marks.insert(index, other.clone()),
             Ok(index) => {

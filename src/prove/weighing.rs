@@ -43,7 +43,7 @@ pub struct Weighed {
 
 /// Combines the failure rates for up to `faults` faults into one probability. The error probability is split evenly
 /// among the intervals, so that all hold simultaneously.
-pub(super) fn weighed(
+pub(super) fn failure_probability(
     stages: &[Stage],
     faults: u32,
     (faults_per_hour, confidence): (f64, f64),
@@ -60,7 +60,7 @@ pub(super) fn weighed(
             [interval.low, interval.high]
         })
     };
-    let part = |faults| Part { faults, chance: poisson(mean, faults), fails: fails(faults) };
+    let part = |faults| Part { faults, chance: poisson_pmf(mean, faults), fails: fails(faults) };
     let parts: Vec<Part> = (0..=faults).map(part).collect();
     let more = (1.0 - parts.iter().map(|part| part.chance).sum::<f64>()).max(0.0);
     let sum = |end: usize| parts.iter().map(|part| part.chance * part.fails[end]).sum::<f64>();
@@ -69,7 +69,7 @@ pub(super) fn weighed(
 }
 
 /// The probability that a Poisson variable with this mean equals `count`.
-pub(super) fn poisson(mean: f64, count: u32) -> f64 {
+pub(super) fn poisson_pmf(mean: f64, count: u32) -> f64 {
     (1..=count).fold(libm::exp(-mean), |chance, k| chance * mean / f64::from(k))
 }
 
@@ -78,15 +78,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn chances_are_those_of_a_poisson_count() {
-        let chances: Vec<f64> = (0..40).map(|count| poisson(2.5, count)).collect();
+    fn poisson_probabilities_sum_to_one_and_match_a_known_value() {
+        let chances: Vec<f64> = (0..40).map(|count| poisson_pmf(2.5, count)).collect();
         assert!((chances.iter().sum::<f64>() - 1.0).abs() < 1e-12);
         assert!((chances[3] - 0.213_763).abs() < 1e-6, "{}", chances[3]);
     }
 
     #[test]
-    fn numbers_of_faults_that_nobody_looked_at_are_taken_to_fail() {
-        let found = weighed(&[], 1, (1.0, 0.95), Span::mins(60));
+    fn untested_fault_counts_are_assumed_to_fail_in_the_upper_limit() {
+        let found = failure_probability(&[], 1, (1.0, 0.95), Span::mins(60));
         assert_eq!((found.fails, found.hours), ([0.0, 1.0], 1.0));
         assert!((found.more - (1.0 - 2.0 * libm::exp(-1.0))).abs() < 1e-12);
     }

@@ -6,29 +6,29 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::batch::{Crew, Failed, added, in_time};
+use super::batch::{BatchRunner, Failed, aggregate_runs, none_if_timed_out};
 use super::placement::Aimed;
 use super::progress;
-use super::risk::mechanisms;
-use super::sampled::Runner;
-use super::tally::{Batch, Sum, Tally};
-use super::violations::{Group, Key, Violations};
+use super::risk::group_by_mechanism;
+use super::sampled::FaultRunner;
+use super::tally::{BatchResult, Sum, Tally};
+use super::violations::{ViolationGroup, ViolationKey, Violations};
 use crate::base::{Name, Span, Time};
 use crate::engine::Draws;
 use crate::fault::{Target, Trigger};
 
 /// The prefix of the names of the batches that measure when the upgrade is vulnerable to a fault.
-pub(super) const BATCHES: &str = "windows/";
+pub(super) const WINDOW_BATCH_PREFIX: &str = "windows/";
 /// Runs in a batch.
-const BATCH: u64 = 256;
+const RUNS_PER_BATCH: u64 = 256;
 /// The fewest runs for each fault kind and target class, whatever the budget.
-const RUNS_MIN: u64 = 24;
+const MIN_RUNS_PER_STRATUM: u64 = 24;
 /// The most violations whose vulnerable period is found by a direct search, because no randomly timed fault caused
 /// them.
-const SEARCHES_MAX: usize = 12;
+const MAX_EDGE_SEARCHES: usize = 12;
 /// The distances from a known violation at which a search looks for the edge of the period in which a fault causes it,
 /// in milliseconds.
-const STEPS_MS: [u64; 6] = [250, 1_000, 4_000, 16_000, 64_000, 256_000];
+const EDGE_SEARCH_STEPS_MS: [u64; 6] = [250, 1_000, 4_000, 16_000, 64_000, 256_000];
 /// Bisections of each edge of a vulnerable period, which locate the edge to an eighth of the last step.
 const BISECTIONS: u32 = 3;
 
@@ -40,14 +40,14 @@ pub(super) struct Stratum {
 }
 
 impl Stratum {
-    pub(super) fn of(key: &Key) -> Stratum {
+    pub(super) fn of(key: &ViolationKey) -> Stratum {
         Stratum { kind: key.kinds.clone(), control_plane: key.control_plane }
     }
 }
 
 /// The sampled runs of one fault kind and target class.
 #[derive(Debug, Default)]
-pub(super) struct Sampled {
+pub(super) struct StratumSample {
     pub(super) targets: u64,
     pub(super) runs: u64,
     pub(super) violations: Violations,
@@ -55,20 +55,20 @@ pub(super) struct Sampled {
 
 /// The measured vulnerable windows: the periods of the upgrade in which a single fault causes a violation.
 #[derive(Debug, Default)]
-pub(super) struct Windows {
+pub(super) struct VulnerableWindows {
     /// Faults were injected between time zero and this.
     pub(super) period: Span,
-    pub(super) strata: BTreeMap<Stratum, Sampled>,
+    pub(super) strata: BTreeMap<Stratum, StratumSample>,
     /// For each violation that no randomly timed fault caused, the length of one period in which a fault on one target
     /// causes it.
-    pub(super) searched: BTreeMap<Key, Span>,
+    pub(super) searched: BTreeMap<ViolationKey, Span>,
     /// The totals of all runs that measured when the upgrade is vulnerable.
     pub(super) tally: Tally,
 }
 
 /// The inputs for measuring when the upgrade is vulnerable to a fault.
-pub(super) struct Question<'a> {
-    pub(super) runner: Runner<'a>,
+pub(super) struct WindowOptions<'a> {
+    pub(super) runner: FaultRunner<'a>,
     /// Every fault kind on every target.
     pub(super) aimed: &'a [Aimed],
     /// The violations of the earlier stages.
@@ -82,47 +82,55 @@ pub(super) struct Question<'a> {
 }
 
 /// Measures the periods in which a fault causes a violation, for as many violations as the time budget allows.
-pub(super) fn measure(asked: &Question<'_>, crew: &mut Crew<'_, '_>) -> Result<Windows, Failed> {
+pub(super) fn measure(asked: &WindowOptions<'_>, crew: &mut BatchRunner<'_, '_>) -> Result<VulnerableWindows, Failed> {
     // Other seeds take up to an estimated tenth longer. A fault after the end of the upgrade causes no violation.
-    let mut windows = Windows { period: asked.end.since(Time::ZERO) * 11 / 10, ..Windows::default() };
+    let mut windows =
+        VulnerableWindows { period: asked.end.since(Time::ZERO) * 11 / 10, ..VulnerableWindows::default() };
     let mut sum = Sum::default();
-    in_time(fill(&mut windows, &mut sum, asked, crew))?;
-    Ok(Windows { tally: sum.finish(), ..windows })
+    none_if_timed_out(sample_and_search(&mut windows, &mut sum, asked, crew))?;
+    Ok(VulnerableWindows { tally: sum.finish(), ..windows })
 }
 
-fn fill(windows: &mut Windows, sum: &mut Sum, asked: &Question<'_>, crew: &mut Crew<'_, '_>) -> Result<(), Failed> {
+fn sample_and_search(
+    windows: &mut VulnerableWindows,
+    sum: &mut Sum,
+    asked: &WindowOptions<'_>,
+    crew: &mut BatchRunner<'_, '_>,
+) -> Result<(), Failed> {
     let singles = asked.found.groups.iter().filter(|group| group.key.faults == 1);
     let strata: BTreeSet<Stratum> = singles.map(|group| Stratum::of(&group.key)).collect();
-    let runs = (asked.budget / strata.len().max(1) as u64).max(RUNS_MIN).min(asked.runs_max);
+    let runs = (asked.budget / strata.len().max(1) as u64).max(MIN_RUNS_PER_STRATUM).min(asked.runs_max);
     let total = runs * strata.len() as u64;
     for (done, stratum) in (0..).step_by(runs as usize).zip(strata) {
-        let targets = targets(asked.aimed, &stratum);
-        let mut sampled = Sampled { targets: targets.len() as u64, runs, ..Sampled::default() };
+        let targets = stratum_targets(asked.aimed, &stratum);
+        let mut sampled = StratumSample { targets: targets.len() as u64, runs, ..StratumSample::default() };
         let name = format!("{}/{}", stratum.kind, if stratum.control_plane { "control-plane" } else { "other" });
         let period_ms = windows.period.as_nanos() / 1_000_000;
         let one = |index: &u64| {
-            let mut draw = Draws::new(index + 1, 1).at(0, Name::new(BATCHES).with(Name::new(&name)), 0);
-            let at = millis((index * period_ms + draw.below(period_ms.max(1))) / runs);
+            let mut draw = Draws::new(index + 1, 1).at(0, Name::new(WINDOW_BATCH_PREFIX).with(Name::new(&name)), 0);
+            let at = time_from_millis((index * period_ms + draw.below(period_ms.max(1))) / runs);
             let aimed = targets[draw.below(targets.len() as u64) as usize];
             asked.runner.run(index + 1, &[(aimed.when(Trigger::At(at)), at)])
         };
-        for from in (0..runs).step_by(BATCH as usize).filter(|_| !targets.is_empty()) {
-            crew.tell(progress::WINDOWS, done + from, total);
-            let indices: Vec<u64> = (from..runs.min(from + BATCH)).collect();
-            let batch = run_batch(&format!("{name}/{from}"), crew, |crew| added(crew.side_by_side(&indices, one)))?;
+        for from in (0..runs).step_by(RUNS_PER_BATCH as usize).filter(|_| !targets.is_empty()) {
+            crew.report_progress(progress::WINDOWS_STAGE, done + from, total);
+            let indices: Vec<u64> = (from..runs.min(from + RUNS_PER_BATCH)).collect();
+            let batch =
+                run_batch(&format!("{name}/{from}"), crew, |crew| aggregate_runs(crew.map_parallel(&indices, one)))?;
             sum.add_tally(&batch.tally);
             sampled.violations.add(&batch.violations);
         }
         windows.strata.insert(stratum, sampled);
     }
-    let was_hit = |group: &&Group| {
+    let was_hit = |group: &&ViolationGroup| {
         let sampled = windows.strata.get(&Stratum::of(&group.key));
         group.key.faults != 1 || sampled.is_some_and(|sampled| sampled.violations.group(&group.key).is_some())
     };
-    let missed = mechanisms(asked.found).into_iter().filter(|(_, groups)| !groups.iter().any(was_hit));
-    let missed: Vec<&Group> = missed.filter_map(|(_, groups)| groups.first().copied()).take(SEARCHES_MAX).collect();
+    let missed = group_by_mechanism(asked.found).into_iter().filter(|(_, groups)| !groups.iter().any(was_hit));
+    let missed: Vec<&ViolationGroup> =
+        missed.filter_map(|(_, groups)| groups.first().copied()).take(MAX_EDGE_SEARCHES).collect();
     for (number, group) in missed.into_iter().enumerate() {
-        let batch = run_batch(&format!("search/{number}"), crew, |_| search(asked, group))?;
+        let batch = run_batch(&format!("search/{number}"), crew, |_| search_window_edges(asked, group))?;
         sum.add_tally(&batch.tally);
         let [first, last] = batch.violations.group(&group.key).map_or([group.worst.at_ns; 2], |found| found.between_ns);
         let length = last.max(group.worst.at_ns) - first.min(group.worst.at_ns);
@@ -134,13 +142,17 @@ fn fill(windows: &mut Windows, sum: &mut Sum, asked: &Question<'_>, crew: &mut C
 
 fn run_batch(
     name: &str,
-    crew: &mut Crew<'_, '_>,
-    run: impl FnOnce(&Crew<'_, '_>) -> Result<Batch, Failed>,
-) -> Result<Batch, Failed> {
-    if crew.is_over() { Err(Failed::Over) } else { crew.batch((&format!("{BATCHES}{name}"), 0), run) }
+    crew: &mut BatchRunner<'_, '_>,
+    run: impl FnOnce(&BatchRunner<'_, '_>) -> Result<BatchResult, Failed>,
+) -> Result<BatchResult, Failed> {
+    if crew.check_time_budget() {
+        Err(Failed::Over)
+    } else {
+        crew.run_or_load_batch((&format!("{WINDOW_BATCH_PREFIX}{name}"), 0), run)
+    }
 }
 
-fn targets(aimed: &[Aimed], stratum: &Stratum) -> Vec<Aimed> {
+fn stratum_targets(aimed: &[Aimed], stratum: &Stratum) -> Vec<Aimed> {
     let belongs = |aimed: &&Aimed| {
         aimed.kind.entry.name == stratum.kind && matches!(aimed.target, Target::Master(_)) == stratum.control_plane
     };
@@ -148,23 +160,24 @@ fn targets(aimed: &[Aimed], stratum: &Stratum) -> Vec<Aimed> {
 }
 
 /// Moves the fault of the group's worst run earlier and later until the violation disappears.
-fn search(asked: &Question<'_>, group: &Group) -> Result<Batch, Failed> {
+fn search_window_edges(asked: &WindowOptions<'_>, group: &ViolationGroup) -> Result<BatchResult, Failed> {
     let (example, spec, mut sum) = (&group.worst, &asked.runner.plan.spec, Sum::default());
     let label = example.faults.iter().flatten().find(|(key, _)| key == "target").map(|(_, it)| it.trim_matches('"'));
     let is_target = |aimed: &Aimed| aimed.target.label(spec) == label.unwrap_or_default();
-    let Some(aimed) = targets(asked.aimed, &Stratum::of(&group.key)).into_iter().find(is_target) else {
+    let Some(aimed) = stratum_targets(asked.aimed, &Stratum::of(&group.key)).into_iter().find(is_target) else {
         return Ok(sum.into_batch());
     };
     for direction in [-1, 1] {
         let mut violates = |distance_ms: u64| {
-            let at = millis((example.at_ns / 1_000_000).saturating_add_signed(direction * distance_ms as i64));
+            let at =
+                time_from_millis((example.at_ns / 1_000_000).saturating_add_signed(direction * distance_ms as i64));
             let seen = asked.runner.run(example.seed, &[(aimed.when(Trigger::At(at)), at)])?;
-            let violates = seen.has(&group.key);
+            let violates = seen.has_violation(&group.key);
             sum.add(seen);
             Ok::<bool, Failed>(violates)
         };
         let (mut inside, mut outside) = (0, None);
-        for step in STEPS_MS {
+        for step in EDGE_SEARCH_STEPS_MS {
             if !violates(step)? {
                 outside = Some(step);
                 break;
@@ -180,6 +193,6 @@ fn search(asked: &Question<'_>, group: &Group) -> Result<Batch, Failed> {
     Ok(sum.into_batch())
 }
 
-fn millis(count: u64) -> Time {
+fn time_from_millis(count: u64) -> Time {
     Time::ZERO + Span::millis(count)
 }

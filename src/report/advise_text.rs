@@ -2,27 +2,27 @@
 
 use super::figures::{about, count, counted, length};
 use super::finding_list::{self, Listing};
-use super::page::{COLUMNS, Page, Tone, window};
+use super::page::{DEFAULT_COLUMNS, Page, Tone, clamp_width};
 use super::text::Style;
 use super::{caveats, command, safe};
-use crate::base::words::first_of;
+use crate::base::words::abbreviated_list;
 use crate::prove::advise::{Advice, Came, Needed};
 use crate::sim::findings::{Finding, ObjectName};
 use crate::sim::outcome::{LIMIT, Verdict};
 
 /// The most workloads that a sentence names.
-const NAMED_MAX: usize = 8;
+const NAMED_WORKLOADS_MAX: usize = 8;
 const LISTING: Listing = Listing { counts_requests: false, is_complete: false };
 
 /// Renders the advice for a terminal that is 80 columns wide.
 pub fn render(advice: &Advice, style: &Style) -> String {
-    render_within(advice, style, COLUMNS)
+    render_within(advice, style, DEFAULT_COLUMNS)
 }
 
 /// [`render`] for a terminal that is `columns` wide.
 pub fn render_within(advice: &Advice, style: &Style, columns: usize) -> String {
-    let mut page = Page::within(window(columns), style.color);
-    verdict(&mut page, advice);
+    let mut page = Page::with_width(clamp_width(columns), style.color);
+    print_verdict(&mut page, advice);
     let (slow, usual): (Vec<_>, Vec<_>) = advice.fixes.iter().partition(|fix| fix.only_with_slow_start);
     for (about, fixes) in [
         ("problems that these changes address", usual),
@@ -30,24 +30,24 @@ pub fn render_within(advice: &Advice, style: &Style, columns: usize) -> String {
     ] {
         if !fixes.is_empty() {
             page.heading("CHANGE", about);
-            finding_list::section(&mut page, &fixes.iter().map(|fix| &fix.finding).collect::<Vec<_>>(), LISTING);
+            finding_list::print_section(&mut page, &fixes.iter().map(|fix| &fix.finding).collect::<Vec<_>>(), LISTING);
         }
     }
-    remains(&mut page, advice);
-    application(&mut page, &advice.application_changes);
-    settings(&mut page, &advice.changes);
+    print_remaining_problems(&mut page, advice);
+    print_application_changes(&mut page, &advice.application_changes);
+    print_change_effects(&mut page, &advice.changes);
     if caveats::has_lines(&advice.caveats, &advice.existing_problems, advice.verdict) {
-        page.gap();
-        caveats::section(&mut page, &advice.caveats, &advice.existing_problems, advice.verdict);
+        page.blank_line();
+        caveats::print_section(&mut page, &advice.caveats, &advice.existing_problems, advice.verdict);
     }
     if !style.command.is_empty() {
-        page.gap();
-        page.verbatim(&command::lines("reproduce:", &style.command));
+        page.blank_line();
+        page.verbatim(&command::quoted_lines("reproduce:", &style.command));
     }
     page.finish()
 }
 
-fn verdict(page: &mut Page, advice: &Advice) {
+fn print_verdict(page: &mut Page, advice: &Advice) {
     let with_changes = match advice.changes.len() {
         0 => "without changes".to_owned(),
         count => format!("with {}", counted(count as u64, "change")),
@@ -59,19 +59,19 @@ fn verdict(page: &mut Page, advice: &Advice) {
         (Verdict::Refuted, true) => (Tone::Bad, format!("✗ NO FIX FOUND for {remaining}: ")),
         (Verdict::Refuted, false) => (Tone::Bad, format!("✗ REFUTED {with_changes}, {remaining} left: ")),
     };
-    page.toned(tone, &head, &format!("{}, {}", advice.scenario.name, advice.strategy));
+    page.styled_line(tone, &head, &format!("{}, {}", advice.scenario.name, advice.strategy));
     if let Some(objection) = advice.caveats.objection().filter(|_| advice.verdict == Verdict::Undecided) {
         page.paragraph("  ", &objection);
     }
-    page.paragraph("  before: ", &results(&advice.before));
+    page.paragraph("  before: ", &results_text(&advice.before));
     if !advice.changes.is_empty() {
-        page.paragraph("  after:  ", &results(&advice.after));
+        page.paragraph("  after:  ", &results_text(&advice.after));
     }
     if !advice.changes.is_empty() && !advice.findings.is_empty() {
         page.paragraph("          ", "nothing fails except what is listed under REMAINS");
     }
     if advice.slow_start.seeds > 0 && advice.after.failing == 0 {
-        page.paragraph("  if pods take up to 60 s to start: ", &failed(&advice.slow_start));
+        page.paragraph("  if pods take up to 60 s to start: ", &failed_seeds_text(&advice.slow_start));
     }
     if let Some(found) = &advice.with_faults {
         let [before, after] = [&found.flaws_before, &found.flaws].map(|flaws| counted(flaws.len() as u64, "flaw"));
@@ -84,29 +84,29 @@ fn verdict(page: &mut Page, advice: &Advice) {
     }
 }
 
-fn failed(came: &Came) -> String {
+fn failed_seeds_text(came: &Came) -> String {
     format!("{} of {} failed", count(came.failing), counted(came.seeds, "seed"))
 }
 
-fn results(came: &Came) -> String {
+fn results_text(came: &Came) -> String {
     let at_risk = match came.exposed_s > 0.0 {
         true => format!("requests at risk for up to {}", length(came.exposed_s)),
         false => "no requests lost".to_owned(),
     };
-    format!("{}, {at_risk}; the upgrade takes up to {}", failed(came), about(came.seconds))
+    format!("{}, {at_risk}; the upgrade takes up to {}", failed_seeds_text(came), about(came.seconds))
 }
 
-fn remains(page: &mut Page, advice: &Advice) {
+fn print_remaining_problems(page: &mut Page, advice: &Advice) {
     if !advice.remains.is_empty() {
         page.heading("REMAINS", "problems that no tested change fixes");
     }
-    finding_list::section(page, &advice.findings.iter().collect::<Vec<&Finding>>(), LISTING);
+    finding_list::print_section(page, &advice.findings.iter().collect::<Vec<&Finding>>(), LISTING);
     for limit in advice.remains.iter().filter(|remains| remains.of == LIMIT) {
         page.paragraph("  ", &limit.why);
     }
 }
 
-fn application(page: &mut Page, workloads: &[ObjectName]) {
+fn print_application_changes(page: &mut Page, workloads: &[ObjectName]) {
     if workloads.is_empty() {
         return;
     }
@@ -118,27 +118,27 @@ fn application(page: &mut Page, workloads: &[ObjectName]) {
             "Clients that reuse connections can still lose requests to {}, unless the server shuts down gracefully. \
              On SIGTERM it must finish in-flight requests, and send Connection: close or GOAWAY before it closes a \
              keep-alive connection.",
-            first_of(&names, NAMED_MAX, "more workload")
+            abbreviated_list(&names, NAMED_WORKLOADS_MAX, "more workload")
         ),
     );
 }
 
 /// The key below a workload's table, or the full path of any other key.
-fn key(change: &Needed) -> &str {
+fn short_key(change: &Needed) -> &str {
     let within = change.path.strip_prefix("app.").and_then(|rest| rest.strip_prefix(&change.of)?.strip_prefix('.'));
     within.unwrap_or(&change.path)
 }
 
 /// Prints the effect and the cost of each changed scenario key, once per key.
-fn settings(page: &mut Page, changes: &[Needed]) {
+fn print_change_effects(page: &mut Page, changes: &[Needed]) {
     if !changes.is_empty() {
         page.heading("EFFECT", "what each scenario key does and costs");
     }
     let mut shown: Vec<&str> = Vec::new();
     for change in changes {
-        if !shown.contains(&key(change)) {
-            shown.push(key(change));
-            page.paragraph("  ", &format!("{}: {}. Cost: {}.", key(change), change.about, change.cost));
+        if !shown.contains(&short_key(change)) {
+            shown.push(short_key(change));
+            page.paragraph("  ", &format!("{}: {}. Cost: {}.", short_key(change), change.about, change.cost));
         }
     }
 }

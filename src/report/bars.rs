@@ -2,18 +2,18 @@
 //! letters.
 
 use super::figures::{clock, length};
-use super::overlap::uncovered;
+use super::overlap::visible_phases;
 use super::safe::padded;
 use crate::sim::outcome::Step;
 
 /// Columns that a line needs for everything except its bar.
-const BESIDE: usize = 38;
+const NON_BAR_COLUMNS: usize = 38;
 /// Width of the node or group name, in columns.
-pub(super) const LABEL: usize = 14;
+pub(super) const LABEL_COLUMNS: usize = 14;
 
 /// The letter for each upgrade phase, in the order in which a node goes through them. The names are those of
 /// `StepPhase`.
-pub(super) const LETTERS: [(&str, char); 12] = [
+pub(super) const PHASE_LETTERS: [(&str, char); 12] = [
     ("premarked", 'p'),
     ("surge-wait", 'w'),
     ("cordoned", 'c'),
@@ -29,7 +29,7 @@ pub(super) const LETTERS: [(&str, char); 12] = [
 ];
 
 /// A phase name for a legend, followed by its meaning unless the name is self-explanatory.
-pub(super) fn explained(phase: &str) -> String {
+pub(super) fn phase_with_meaning(phase: &str) -> String {
     let meaning = match phase {
         "premarked" => "preparing",
         "surge-wait" => "waiting for surge nodes",
@@ -44,13 +44,13 @@ pub(super) fn explained(phase: &str) -> String {
 }
 
 /// The columns available for a bar on a page that is `columns` wide.
-pub(super) const fn room(columns: usize) -> usize {
-    columns.saturating_sub(BESIDE)
+pub(super) const fn bar_columns(columns: usize) -> usize {
+    columns.saturating_sub(NON_BAR_COLUMNS)
 }
 
 /// The upgrade phases of one node or node group.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct UnitBar<'a> {
+pub(super) struct PhaseBar<'a> {
     /// The name of the node or group.
     pub(super) unit: &'a str,
     /// Phases as (name, start, end) in seconds. An unfinished phase lasts until the end of the run.
@@ -59,7 +59,7 @@ pub(super) struct UnitBar<'a> {
     pub(super) open: bool,
 }
 
-impl UnitBar<'_> {
+impl PhaseBar<'_> {
     /// Start of the first phase, in seconds.
     pub(super) fn start(&self) -> f64 {
         self.phases.iter().map(|&(_, start, _)| start).fold(f64::INFINITY, f64::min)
@@ -73,7 +73,7 @@ impl UnitBar<'_> {
     pub(super) fn line(&self, (from, to): (f64, f64), columns: usize) -> String {
         format!(
             "  {} {:>7} {:>11}  {}",
-            padded(self.unit, LABEL),
+            padded(self.unit, LABEL_COLUMNS),
             clock(self.start()),
             length(self.end() - self.start()),
             self.bar((from, to), columns)
@@ -84,13 +84,13 @@ impl UnitBar<'_> {
     /// longer one shares its cell.
     fn bar(&self, (from, to): (f64, f64), columns: usize) -> String {
         let step = ((to - from) / columns as f64).max(1e-9);
-        let mut bar: String = (0..columns).map(|cell| self.cell(from + step * cell as f64, step)).collect();
+        let mut bar: String = (0..columns).map(|cell| self.cell_letter(from + step * cell as f64, step)).collect();
         let kept = bar.trim_end_matches('·').len();
         bar.truncate(kept);
         bar
     }
 
-    fn cell(&self, start: f64, step: f64) -> char {
+    fn cell_letter(&self, start: f64, step: f64) -> char {
         let mut best = ('·', 0.0);
         for &(phase, from, to) in &self.phases {
             let shared = to.min(start + step) - from.max(start);
@@ -98,7 +98,7 @@ impl UnitBar<'_> {
             let instant = from == to && (start..start + step).contains(&from);
             let shared = if instant { step * 1e-6 } else { shared };
             if shared > best.1 {
-                best = (letter(phase), shared);
+                best = (phase_letter(phase), shared);
             }
         }
         best.0
@@ -106,17 +106,17 @@ impl UnitBar<'_> {
 }
 
 /// The letter for a phase name, or `?` for an unknown phase.
-pub(super) fn letter(phase: &str) -> char {
-    LETTERS.iter().find(|(name, _)| *name == phase).map_or('?', |&(_, letter)| letter)
+pub(super) fn phase_letter(phase: &str) -> char {
+    PHASE_LETTERS.iter().find(|(name, _)| *name == phase).map_or('?', |&(_, letter)| letter)
 }
 
 /// Groups the steps into one bar for each node or node group, in the order of their first step.
-pub(super) fn units(steps: &[Step], end: f64) -> Vec<UnitBar<'_>> {
+pub(super) fn phase_bars(steps: &[Step], end: f64) -> Vec<PhaseBar<'_>> {
     let mut index: std::collections::BTreeMap<&str, usize> = std::collections::BTreeMap::new();
-    let mut units: Vec<UnitBar<'_>> = Vec::new();
+    let mut units: Vec<PhaseBar<'_>> = Vec::new();
     for step in steps {
         let place = *index.entry(&step.unit).or_insert_with(|| {
-            units.push(UnitBar { unit: &step.unit, phases: Vec::new(), open: false });
+            units.push(PhaseBar { unit: &step.unit, phases: Vec::new(), open: false });
             units.len() - 1
         });
         units[place].phases.push((&step.phase, step.start_s, step.end_s.unwrap_or(end)));
@@ -124,7 +124,7 @@ pub(super) fn units(steps: &[Step], end: f64) -> Vec<UnitBar<'_>> {
     }
     for unit in &mut units {
         let phases: Vec<_> = unit.phases.iter().map(|&(phase, from, to)| ((from, to), phase)).collect();
-        unit.phases = uncovered(&phases).into_iter().map(|((from, to), phase)| (phase, from, to)).collect();
+        unit.phases = visible_phases(&phases).into_iter().map(|((from, to), phase)| (phase, from, to)).collect();
     }
     // Omit bars of zero length, such as a node pool's health check that passed immediately.
     units.retain(|unit| unit.open || unit.end() > unit.start());
@@ -146,7 +146,7 @@ mod tests {
             step("n1", "booting", 20.0, Some(46.0)),
             step("n2", "draining", 40.0, None),
         ];
-        let units = units(&steps, 46.0);
+        let units = phase_bars(&steps, 46.0);
         assert_eq!(units.len(), 2);
         assert_eq!(units[0].bar((0.0, 46.0), 46), format!("{}{}", "d".repeat(20), "b".repeat(26)));
         assert_eq!(units[1].bar((0.0, 46.0), 46), format!("{}{}", "·".repeat(40), "d".repeat(6)));
@@ -154,11 +154,11 @@ mod tests {
     }
 
     #[test]
-    fn letters_differ() {
-        let mut letters: Vec<char> = LETTERS.iter().map(|&(_, letter)| letter).collect();
+    fn each_phase_has_a_unique_letter() {
+        let mut letters: Vec<char> = PHASE_LETTERS.iter().map(|&(_, letter)| letter).collect();
         letters.sort_unstable();
         letters.dedup();
-        assert_eq!(letters.len(), LETTERS.len());
-        assert_eq!(letter("unheard-of"), '?');
+        assert_eq!(letters.len(), PHASE_LETTERS.len());
+        assert_eq!(phase_letter("unheard-of"), '?');
     }
 }

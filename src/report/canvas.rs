@@ -9,7 +9,7 @@ use plotters::prelude::*;
 use plotters::style::text_anchor::{HPos, Pos, VPos};
 use plotters::style::{FontDesc, FontFamily, register_font};
 
-use super::palette::{Ink, PAPER};
+use super::palette::{Rgba, WHITE};
 use super::safe::drawable;
 
 /// Rendering failed. This indicates a bug, because the fonts are embedded and the output goes to memory.
@@ -19,7 +19,7 @@ pub struct DrawError(String);
 
 /// Horizontal alignment of text relative to its anchor point. Text is always centred vertically.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Side {
+pub(super) enum Align {
     /// The text starts at the anchor.
     Start,
     /// The text is centred on the anchor.
@@ -30,25 +30,25 @@ pub(super) enum Side {
 
 /// A piece of text with its position and style.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Words {
+pub(super) struct TextLabel {
     pub(super) x: i32,
     pub(super) y: i32,
     pub(super) text: String,
     pub(super) size: i32,
     pub(super) bold: bool,
-    pub(super) ink: Ink,
-    pub(super) side: Side,
+    pub(super) ink: Rgba,
+    pub(super) side: Align,
 }
 
-impl Words {
+impl TextLabel {
     /// The left and right edge of the text, in pixels.
     #[cfg(test)]
     pub(super) fn edges(&self) -> (i32, i32) {
         let width = text_width(&self.text, self.size, self.bold);
         match self.side {
-            Side::Start => (self.x, self.x + width),
-            Side::Middle => (self.x - width / 2, self.x + width - width / 2),
-            Side::End => (self.x - width, self.x),
+            Align::Start => (self.x, self.x + width),
+            Align::Middle => (self.x - width / 2, self.x + width - width / 2),
+            Align::End => (self.x - width, self.x),
         }
     }
 }
@@ -57,15 +57,15 @@ impl Words {
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Mark {
     /// A filled rectangle.
-    Fill { x: i32, y: i32, w: i32, h: i32, ink: Ink },
+    Fill { x: i32, y: i32, w: i32, h: i32, ink: Rgba },
     /// A line.
-    Line { from: (i32, i32), to: (i32, i32), ink: Ink, width: u32 },
+    Line { from: (i32, i32), to: (i32, i32), ink: Rgba, width: u32 },
     /// Connected lines.
-    Path { points: Vec<(i32, i32)>, ink: Ink, width: u32 },
+    Path { points: Vec<(i32, i32)>, ink: Rgba, width: u32 },
     /// Text.
-    Text(Words),
+    Text(TextLabel),
     /// A filled or outlined circle.
-    Dot { at: (i32, i32), radius: i32, ink: Ink, filled: bool },
+    Dot { at: (i32, i32), radius: i32, ink: Rgba, filled: bool },
 }
 
 /// A drawing under construction.
@@ -86,34 +86,34 @@ impl Canvas {
     }
 
     /// Draws a filled rectangle, unless its area is zero.
-    pub(super) fn fill(&mut self, x: i32, y: i32, w: i32, h: i32, ink: Ink) {
+    pub(super) fn fill(&mut self, x: i32, y: i32, w: i32, h: i32, ink: Rgba) {
         if w > 0 && h > 0 {
             self.marks.push(Mark::Fill { x, y, w, h, ink });
         }
     }
 
     /// Draws a line that is one pixel wide.
-    pub(super) fn line(&mut self, from: (i32, i32), to: (i32, i32), ink: Ink) {
+    pub(super) fn line(&mut self, from: (i32, i32), to: (i32, i32), ink: Rgba) {
         self.marks.push(Mark::Line { from, to, ink, width: 1 });
     }
 
     /// Draws a polyline.
-    pub(super) fn path(&mut self, points: Vec<(i32, i32)>, ink: Ink, width: u32) {
+    pub(super) fn path(&mut self, points: Vec<(i32, i32)>, ink: Rgba, width: u32) {
         self.marks.push(Mark::Path { points, ink, width });
     }
 
     /// Draws a filled circle.
-    pub(super) fn dot(&mut self, at: (i32, i32), radius: i32, ink: Ink) {
+    pub(super) fn dot(&mut self, at: (i32, i32), radius: i32, ink: Rgba) {
         self.marks.push(Mark::Dot { at, radius, ink, filled: true });
     }
 
     /// Draws the outline of a circle.
-    pub(super) fn ring(&mut self, at: (i32, i32), radius: i32, ink: Ink) {
+    pub(super) fn ring(&mut self, at: (i32, i32), radius: i32, ink: Rgba) {
         self.marks.push(Mark::Dot { at, radius, ink, filled: false });
     }
 
     /// Fills a rectangle with diagonal lines `every` pixels apart, so that it stands out without colour.
-    pub(super) fn hatch(&mut self, x: i32, y: i32, w: i32, h: i32, every: i32, ink: Ink) {
+    pub(super) fn hatch(&mut self, x: i32, y: i32, w: i32, h: i32, every: i32, ink: Rgba) {
         let mut start = x - h + (every - (x - h).rem_euclid(every)) % every;
         while start < x + w {
             // The line from (start, y + h) to (start + h, y), clipped to the rectangle.
@@ -126,17 +126,17 @@ impl Canvas {
     }
 
     /// Draws text, with control characters escaped.
-    pub(super) fn text(&mut self, at: (i32, i32), text: &str, size: i32, ink: Ink, side: Side) {
-        self.words(at, text, size, false, ink, side);
+    pub(super) fn text(&mut self, at: (i32, i32), text: &str, size: i32, ink: Rgba, side: Align) {
+        self.push_text(at, text, size, false, ink, side);
     }
 
     /// Draws bold text, with control characters escaped.
-    pub(super) fn bold(&mut self, at: (i32, i32), text: &str, size: i32, ink: Ink, side: Side) {
-        self.words(at, text, size, true, ink, side);
+    pub(super) fn bold(&mut self, at: (i32, i32), text: &str, size: i32, ink: Rgba, side: Align) {
+        self.push_text(at, text, size, true, ink, side);
     }
 
-    fn words(&mut self, (x, y): (i32, i32), text: &str, size: i32, bold: bool, ink: Ink, side: Side) {
-        self.marks.push(Mark::Text(Words { x, y, text: drawable(text), size, bold, ink, side }));
+    fn push_text(&mut self, (x, y): (i32, i32), text: &str, size: i32, bold: bool, ink: Rgba, side: Align) {
+        self.marks.push(Mark::Text(TextLabel { x, y, text: drawable(text), size, bold, ink, side }));
     }
 
     /// Renders the drawing as SVG.
@@ -150,11 +150,11 @@ impl Canvas {
     /// Renders the drawing as PNG.
     pub(super) fn png(&self) -> Result<Vec<u8>, DrawError> {
         /// plotters places text higher in bitmaps than in SVG, by this fraction of the font size (measured with 0.3.7).
-        const DROP: f64 = 0.12;
+        const BITMAP_TEXT_OFFSET: f64 = 0.12;
         let (width, height) = self.size();
         let mut pixels = vec![0; width as usize * height as usize * 3];
         let backend = BitMapBackend::with_buffer(&mut pixels, (width, height));
-        self.draw(backend.into_drawing_area(), DROP)?;
+        self.draw(backend.into_drawing_area(), BITMAP_TEXT_OFFSET)?;
         encode_png(&pixels, width, height).map_err(|error| DrawError(error.to_string()))
     }
 
@@ -167,25 +167,25 @@ impl Canvas {
         area: DrawingArea<B, plotters::coord::Shift>,
         drop: f64,
     ) -> Result<(), DrawError> {
-        fonts()?;
-        area.fill(&color(PAPER)).map_err(failed)?;
+        register_fonts()?;
+        area.fill(&color(WHITE)).map_err(draw_error)?;
         for mark in &self.marks {
             match mark {
                 Mark::Fill { x, y, w, h, ink } => {
                     let corners = [(*x, *y), (x + w, y + h)];
-                    area.draw(&Rectangle::new(corners, color(*ink).filled())).map_err(failed)?;
+                    area.draw(&Rectangle::new(corners, color(*ink).filled())).map_err(draw_error)?;
                 }
                 Mark::Line { from, to, ink, width } => {
                     let style = color(*ink).stroke_width(*width);
-                    area.draw(&PathElement::new(vec![*from, *to], style)).map_err(failed)?;
+                    area.draw(&PathElement::new(vec![*from, *to], style)).map_err(draw_error)?;
                 }
                 Mark::Path { points, ink, width } => {
                     let style = color(*ink).stroke_width(*width);
-                    area.draw(&PathElement::new(points.clone(), style)).map_err(failed)?;
+                    area.draw(&PathElement::new(points.clone(), style)).map_err(draw_error)?;
                 }
                 Mark::Dot { at, radius, ink, filled } => {
                     let style = if *filled { color(*ink).filled() } else { color(*ink).stroke_width(2) };
-                    area.draw(&Circle::new(*at, *radius, style)).map_err(failed)?;
+                    area.draw(&Circle::new(*at, *radius, style)).map_err(draw_error)?;
                 }
                 Mark::Text(words) => {
                     let down = (f64::from(words.size) * drop).round() as i32;
@@ -194,24 +194,27 @@ impl Canvas {
                         .into_text_style(&area)
                         .color(&ink)
                         .pos(Pos::new(anchor(words.side), VPos::Center));
-                    area.draw(&Text::new(words.text.as_str(), (words.x, words.y + down), style)).map_err(failed)?;
+                    area.draw(&Text::new(words.text.as_str(), (words.x, words.y + down), style)).map_err(draw_error)?;
                 }
             }
         }
-        area.present().map_err(failed)
+        area.present().map_err(draw_error)
     }
 }
 
 /// Width of the text in pixels when it is rendered in a PNG.
 pub(super) fn text_width(text: &str, size: i32, bold: bool) -> i32 {
     /// Estimated character width as a fraction of the font size, for when the text cannot be measured.
-    const GUESS: f64 = 0.55;
-    let measured = fonts().ok().and_then(|()| font(size, bold).box_size(&drawable(text)).ok());
-    measured.map_or_else(|| (f64::from(size) * GUESS * text.chars().count() as f64) as i32, |(width, _)| width as i32)
+    const FALLBACK_CHAR_WIDTH: f64 = 0.55;
+    let measured = register_fonts().ok().and_then(|()| font(size, bold).box_size(&drawable(text)).ok());
+    measured.map_or_else(
+        || (f64::from(size) * FALLBACK_CHAR_WIDTH * text.chars().count() as f64) as i32,
+        |(width, _)| width as i32,
+    )
 }
 
 /// Truncates the text to `room` pixels, ending it with `…` if it was cut.
-pub(super) fn cut_to(text: &str, room: i32, size: i32, bold: bool) -> String {
+pub(super) fn truncate_to(text: &str, room: i32, size: i32, bold: bool) -> String {
     let text = drawable(text);
     if text_width(&text, size, bold) <= room {
         return text;
@@ -232,7 +235,7 @@ fn font(size: i32, bold: bool) -> FontDesc<'static> {
 }
 
 /// Registers the embedded fonts with plotters, once per process.
-fn fonts() -> Result<(), DrawError> {
+fn register_fonts() -> Result<(), DrawError> {
     static DONE: OnceLock<bool> = OnceLock::new();
     let done = DONE.get_or_init(|| {
         register_font("sans-serif", FontStyle::Normal, dejavu::sans::regular()).is_ok()
@@ -241,15 +244,15 @@ fn fonts() -> Result<(), DrawError> {
     if *done { Ok(()) } else { Err(DrawError("the built-in font could not be loaded".to_owned())) }
 }
 
-const fn anchor(side: Side) -> HPos {
+const fn anchor(side: Align) -> HPos {
     match side {
-        Side::Start => HPos::Left,
-        Side::Middle => HPos::Center,
-        Side::End => HPos::Right,
+        Align::Start => HPos::Left,
+        Align::Middle => HPos::Center,
+        Align::End => HPos::Right,
     }
 }
 
-fn color(ink: Ink) -> RGBAColor {
+fn color(ink: Rgba) -> RGBAColor {
     let (r, g, b) = ink.rgb;
     RGBAColor(r, g, b, f64::from(ink.opacity) / 100.0)
 }
@@ -268,7 +271,7 @@ fn encode_png(pixels: &[u8], width: u32, height: u32) -> Result<Vec<u8>, png::En
     Ok(file)
 }
 
-fn failed<E: std::error::Error + Send + Sync>(error: DrawingAreaErrorKind<E>) -> DrawError {
+fn draw_error<E: std::error::Error + Send + Sync>(error: DrawingAreaErrorKind<E>) -> DrawError {
     DrawError(error.to_string())
 }
 
@@ -293,17 +296,17 @@ mod tests {
     #[test]
     fn names_cannot_break_out_of_the_svg() {
         let mut canvas = Canvas::new(300, 40);
-        canvas.text((5, 20), "</text><script>alert(1)</script>\u{1b}[31m\u{202e}&\u{ffff}", 12, TEXT, Side::Start);
+        canvas.text((5, 20), "</text><script>alert(1)</script>\u{1b}[31m\u{202e}&\u{ffff}", 12, TEXT, Align::Start);
         let svg = canvas.svg().expect("it draws");
         assert!(!svg.contains("<script") && !svg.contains('\u{1b}') && !svg.contains('\u{202e}'), "{svg}");
         assert!(svg.contains("&lt;script&gt;") && svg.contains("\\u{1b}") && !svg.contains('\u{ffff}'), "{svg}");
     }
 
     #[test]
-    fn a_cut_text_fits_its_room() {
-        let cut = cut_to(&"workers-".repeat(1000), 100, 12, false);
+    fn truncated_text_fits_the_given_width() {
+        let cut = truncate_to(&"workers-".repeat(1000), 100, 12, false);
         assert!(cut.ends_with('…') && text_width(&cut, 12, false) <= 100, "{cut}");
-        assert_eq!(cut_to("web", 100, 12, false), "web");
+        assert_eq!(truncate_to("web", 100, 12, false), "web");
     }
 
     proptest::proptest! {

@@ -23,14 +23,14 @@ pub(super) fn next_step(caveats: &Caveats) -> Option<&'static str> {
     })
 }
 
-/// Whether [`section`] prints anything.
+/// Whether [`print_section`] prints anything.
 pub(super) fn has_lines(caveats: &Caveats, existing_problems: &[String], verdict: Verdict) -> bool {
     !existing_problems.is_empty() || !paragraphs(caveats, verdict).is_empty()
 }
 
 /// Prints the scope of a verdict: unsimulated input, assumed values and problems that predate the upgrade.
-pub(super) fn section(page: &mut Page, caveats: &Caveats, existing_problems: &[String], verdict: Verdict) {
-    for note in notes(caveats, verdict) {
+pub(super) fn print_section(page: &mut Page, caveats: &Caveats, existing_problems: &[String], verdict: Verdict) {
+    for note in scope_notes(caveats, verdict) {
         page.paragraph("  ", &note);
     }
     for problem in existing_problems.iter().take(EXISTING_PROBLEMS_MAX) {
@@ -65,13 +65,13 @@ pub(super) fn paragraphs(caveats: &Caveats, verdict: Verdict) -> Vec<(&'static s
     let open = caveats.open_gaps().map(|gap| ("Gap", gap.warning()));
     let accepted = caveats.gaps.iter().filter(|gap| gap.accepted).map(|gap| ("Accepted gap", gap.summary()));
     let assumed = caveats.assumptions.iter().filter_map(Assumption::warning).map(|warning| ("Assumed", warning));
-    let notes = notes(caveats, verdict).into_iter().map(|note| ("Scope", note));
+    let notes = scope_notes(caveats, verdict).into_iter().map(|note| ("Scope", note));
     open.chain(accepted).chain(assumed).chain(notes).collect()
 }
 
 /// One line each on the assumed values that do not change the verdict, the number of workloads with clients, and the
 /// unsimulated input that does not decide the verdict.
-fn notes(caveats: &Caveats, verdict: Verdict) -> Vec<String> {
+fn scope_notes(caveats: &Caveats, verdict: Verdict) -> Vec<String> {
     let mut notes = Vec::new();
     let quiet = caveats.assumptions.iter().filter(|assumption| assumption.consequence.is_none());
     let topic = |assumption: &Assumption| match assumption.values.get("name") {

@@ -1,10 +1,10 @@
 //! Students' lab progress as CSV, with one row for each lab folder.
 
-use super::class_text::word;
+use super::class_text::state_label;
 use super::formats::table::{Cell, table as rows};
 use crate::lab::{Progress, find};
 
-const HEAD: [&str; 6] = ["student", "lab", "title", "state", "hints", "folder"];
+const CSV_HEADER: [&str; 6] = ["student", "lab", "title", "state", "hints", "folder"];
 
 /// Renders one row for each lab folder, in the given order.
 pub fn table(class: &[Progress]) -> String {
@@ -13,12 +13,12 @@ pub fn table(class: &[Progress]) -> String {
             Cell::text(&one.student),
             Cell::text(&one.lab.map(|number| number.to_string()).unwrap_or_default()),
             Cell::text(one.lab.and_then(find).map_or("", |lab| lab.title)),
-            Cell::text(word(one.state)),
+            Cell::text(state_label(one.state)),
             Cell::count(one.hints as u64),
             Cell::text(&one.folder),
         ]
     };
-    rows(HEAD, class.iter().map(row)).expect("could not write the lab results as CSV to memory")
+    rows(CSV_HEADER, class.iter().map(row)).expect("could not write the lab results as CSV to memory")
 }
 
 #[cfg(test)]
@@ -27,7 +27,7 @@ mod tests {
     use crate::lab::State;
 
     #[test]
-    fn a_folder_that_begins_like_a_formula_is_text() {
+    fn folder_name_that_looks_like_a_spreadsheet_formula_is_escaped() {
         let student = "=HYPERLINK(\"http://x\",\"me\")".to_owned();
         let one = Progress { folder: student.clone(), student, lab: Some(1), state: State::Passed, hints: 2 };
         let text = table(&[one]);

@@ -1,23 +1,23 @@
 //! Quotes and wraps a command line so that a POSIX shell parses it back into the same words.
 
 use super::safe::{columns, escaped};
-use crate::config::escape::shell_word;
+use crate::config::escape::shell_quote;
 
 /// The longest piece of a word on one line. With quotes, indentation and backslash, the line stays below 80 columns.
-const PIECE: usize = 64;
+const PIECE_COLUMNS_MAX: usize = 64;
 
 /// The maximum width of a line, excluding its trailing backslash.
-const ROOM: usize = 78;
+const LINE_COLUMNS_MAX: usize = 78;
 
 /// Formats `label` and the words, quoted for a POSIX shell, as backslash-continued lines of at most 80 columns. Control
 /// characters are escaped, so a word that contains one does not round-trip.
-pub(super) fn lines(label: &str, words: &[String]) -> Vec<String> {
+pub(super) fn quoted_lines(label: &str, words: &[String]) -> Vec<String> {
     let mut lines = Vec::new();
     let mut line = label.to_owned();
     for word in words {
-        for (index, piece) in pieces(word).into_iter().enumerate() {
+        for (index, piece) in quoted_pieces(word).into_iter().enumerate() {
             let gap = if index == 0 { " " } else { "" };
-            if columns(&line) + gap.len() + columns(&piece) > ROOM {
+            if columns(&line) + gap.len() + columns(&piece) > LINE_COLUMNS_MAX {
                 lines.push(format!("{line}{gap}\\"));
                 line = String::new();
                 line.push_str(&piece);
@@ -32,23 +32,23 @@ pub(super) fn lines(label: &str, words: &[String]) -> Vec<String> {
 }
 
 /// Joins the shell-quoted words on one line.
-pub(super) fn line(words: &[String]) -> String {
-    words.iter().map(|word| pieces(word).concat()).collect::<Vec<String>>().join(" ")
+pub(super) fn quoted_line(words: &[String]) -> String {
+    words.iter().map(|word| quoted_pieces(word).concat()).collect::<Vec<String>>().join(" ")
 }
 
 /// Splits a word into quoted pieces that a shell concatenates back into the word.
-fn pieces(word: &str) -> Vec<String> {
+fn quoted_pieces(word: &str) -> Vec<String> {
     let safe = escaped(word);
     let mut pieces = Vec::new();
     let mut piece = String::new();
     for c in safe.chars() {
-        if columns(&piece) + 2 > PIECE {
-            pieces.push(shell_word(&std::mem::take(&mut piece)));
+        if columns(&piece) + 2 > PIECE_COLUMNS_MAX {
+            pieces.push(shell_quote(&std::mem::take(&mut piece)));
         }
         // Escaping a single quote inside a quoted piece takes four columns, so it gets its own piece.
         if c == '\'' {
             if !piece.is_empty() {
-                pieces.push(shell_word(&std::mem::take(&mut piece)));
+                pieces.push(shell_quote(&std::mem::take(&mut piece)));
             }
             pieces.push("\\'".to_owned());
             continue;
@@ -56,7 +56,7 @@ fn pieces(word: &str) -> Vec<String> {
         piece.push(c);
     }
     if !piece.is_empty() || pieces.is_empty() {
-        pieces.push(shell_word(&piece));
+        pieces.push(shell_quote(&piece));
     }
     pieces
 }
@@ -71,15 +71,15 @@ mod tests {
 
     #[test]
     fn plain_words_stay_plain_and_others_are_quoted() {
-        let told = lines("reproduce:", &words(&["rollproof", "run", "my plan.toml", "--set", "a.b=\"it's\""]));
+        let told = quoted_lines("reproduce:", &words(&["rollproof", "run", "my plan.toml", "--set", "a.b=\"it's\""]));
         assert_eq!(told, ["reproduce: rollproof run 'my plan.toml' --set 'a.b=\"it'\\''s\"'"]);
     }
 
     #[test]
     #[cfg(unix)]
-    fn a_shell_reads_long_words_back_whole() {
+    fn long_wrapped_words_round_trip_through_a_shell() {
         let long = format!("{}'{}", "a b".repeat(60), "$x".repeat(50));
-        let told = lines("printf '%s|'", &words(&[&long, "", "b"])).join("\n");
+        let told = quoted_lines("printf '%s|'", &words(&[&long, "", "b"])).join("\n");
         assert!(told.lines().all(|line| columns(line) <= 80), "{told}");
         let out = std::process::Command::new("sh").arg("-c").arg(&told).output().expect("there is a shell");
         assert_eq!(String::from_utf8_lossy(&out.stdout), format!("{long}||b|"));

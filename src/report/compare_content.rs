@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use super::figures::{count, counted, length, short_length, timed};
 use super::risk_text;
-use super::winner::{signed, usual_failure};
+use super::winner::{signed_duration, usual_failure};
 use crate::prove::compare::{Comparison, FinalState, Pair, Row};
 use crate::prove::drawn::Ending;
 use crate::prove::risk::Chance;
 use crate::sim::outcome::NodeCount;
 
 /// The cell text for a metric that a variant does not have.
-const NONE: &str = "-";
+const MISSING_CELL: &str = "-";
 /// The cell text for a metric that a managed control plane hides.
 const NOT_OBSERVABLE: &str = "n/o";
 
@@ -19,11 +19,11 @@ const NOT_OBSERVABLE: &str = "n/o";
 const FLAWS_LISTED: usize = 4;
 
 /// The warning for a comparison whose verdict is undecided.
-pub(super) const UNDECIDED: &str = "the unsimulated input or assumed values below could change the ranking";
+pub(super) const UNDECIDED_WARNING: &str = "the unsimulated input or assumed values below could change the ranking";
 
 /// How a variant is marked in tables and charts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Status {
+pub(super) enum VariantStatus {
     Winner,
     /// Meets the objectives and completes on every seed.
     Safe,
@@ -33,32 +33,32 @@ pub(super) enum Status {
     Unsafe,
 }
 
-impl Status {
+impl VariantStatus {
     /// The status of the variant at this index of the ranking.
-    pub(super) fn of(found: &Comparison, index: usize) -> Status {
+    pub(super) fn of(found: &Comparison, index: usize) -> VariantStatus {
         let row = &found.rows[index];
         if index == 0 && found.winner.is_some() {
-            Status::Winner
+            VariantStatus::Winner
         } else if row.refuted > 0 || row.has_flaws() {
-            Status::Unsafe
-        } else if !row.always_holds() || row.upgraded() < found.seeds || !row.faults_missed.is_empty() {
-            Status::Inconclusive
+            VariantStatus::Unsafe
+        } else if !row.always_holds() || row.upgraded_seeds() < found.seeds || !row.faults_missed.is_empty() {
+            VariantStatus::Inconclusive
         } else {
-            Status::Safe
+            VariantStatus::Safe
         }
     }
 
     /// A short label, such as `too slow`, for a variant that has this status.
     pub(super) fn describe(self, row: &Row) -> &'static str {
         match self {
-            Status::Winner => "recommended",
-            Status::Safe => "safe",
-            Status::Unsafe if row.violations.keys().eq([crate::sim::outcome::DURATION]) => "too slow",
-            Status::Unsafe if row.refuted == 0 => "unsafe with one fault",
-            Status::Unsafe => "unsafe",
-            Status::Inconclusive if !row.faults_missed.is_empty() => "fault missed",
-            Status::Inconclusive if row.skips_upgrade => "no upgrade",
-            Status::Inconclusive => usual_failure(row).map_or("undecided", Ending::name),
+            VariantStatus::Winner => "recommended",
+            VariantStatus::Safe => "safe",
+            VariantStatus::Unsafe if row.violations.keys().eq([crate::sim::outcome::DURATION]) => "too slow",
+            VariantStatus::Unsafe if row.refuted == 0 => "unsafe with one fault",
+            VariantStatus::Unsafe => "unsafe",
+            VariantStatus::Inconclusive if !row.faults_missed.is_empty() => "fault missed",
+            VariantStatus::Inconclusive if row.skips_upgrade => "no upgrade",
+            VariantStatus::Inconclusive => usual_failure(row).map_or("undecided", Ending::name),
         }
     }
 }
@@ -114,12 +114,12 @@ pub(super) fn duration(row: &Row) -> String {
 }
 
 /// An amount that accrues over time, marked with `+` if some run never ended.
-pub(super) fn accrued(row: &Row, amount: f64) -> String {
+pub(super) fn format_accrued(row: &Row, amount: f64) -> String {
     format!("{amount:.2}{}", if row.endings.keys().all(|ending| ending.is_final()) { "" } else { "+" })
 }
 
 /// The table of the metrics that the ranking is based on.
-pub(super) fn results(found: &Comparison) -> Table {
+pub(super) fn results_table(found: &Comparison) -> Table {
     let (rows, of_seeds) = (&found.rows, |some: u64| Some(format!("{some}/{}", found.seeds)));
     let failed = ["failed", "Failed", "counts the seeds that violate an objective"];
     let at_risk = ["at risk", "Time at risk", "is how long a request could have been lost"];
@@ -127,13 +127,13 @@ pub(super) fn results(found: &Comparison) -> Table {
     let faults = ["faults", "Faults fired", "counts the faults that fired during the upgrade, over all seeds"];
     let has_faults = rows.iter().any(|row| row.faults_fired > 0 || !row.faults_missed.is_empty());
     let columns = [
-        column(rows, failed, NONE, |row| of_seeds(row.refuted)),
-        column(rows, ["complete", "Completed", ""], NONE, |row| of_seeds(row.completed)),
-        column(rows, faults, NONE, |row| has_faults.then(|| count(row.faults_fired))),
-        column(rows, ["lost", "Requests lost", ""], NONE, |row| Some(count(row.lost.median as u64))),
-        column(rows, at_risk, NONE, |row| Some(short_length(row.exposed_s.median))),
-        column(rows, ["duration", "Duration", ""], NONE, |row| Some(duration(row))),
-        column(rows, p95, NONE, |row| (row.completed > 0).then(|| short_length(row.seconds.high))),
+        column(rows, failed, MISSING_CELL, |row| of_seeds(row.refuted)),
+        column(rows, ["complete", "Completed", ""], MISSING_CELL, |row| of_seeds(row.completed)),
+        column(rows, faults, MISSING_CELL, |row| has_faults.then(|| count(row.faults_fired))),
+        column(rows, ["lost", "Requests lost", ""], MISSING_CELL, |row| Some(count(row.lost.median as u64))),
+        column(rows, at_risk, MISSING_CELL, |row| Some(short_length(row.exposed_s.median))),
+        column(rows, ["duration", "Duration", ""], MISSING_CELL, |row| Some(duration(row))),
+        column(rows, p95, MISSING_CELL, |row| (row.completed > 0).then(|| short_length(row.seconds.high))),
     ];
     table(
         "Request loss and duration",
@@ -151,26 +151,26 @@ pub(super) fn risks(found: &Comparison) -> Table {
     let of_flaw = ["flaw chance", "Chance of a flaw", "is the chance of such harm per upgrade"];
     let residual = ["residual chance", "Chance of a residual risk", "is that of harm that no plan avoids"];
     let columns = [
-        column(rows, flaws, NONE, |row| Some(count(row.risk.as_ref()?.flaws.len() as u64))),
-        column(rows, of_flaw, NONE, |row| Some(odds(row.risk.as_ref()?.flaw_total))),
-        column(rows, residual, NONE, |row| Some(odds(row.risk.as_ref()?.residual_total))),
+        column(rows, flaws, MISSING_CELL, |row| Some(count(row.risk.as_ref()?.flaws.len() as u64))),
+        column(rows, of_flaw, MISSING_CELL, |row| Some(odds(row.risk.as_ref()?.flaw_total))),
+        column(rows, residual, MISSING_CELL, |row| Some(odds(row.risk.as_ref()?.residual_total))),
     ];
-    let note = found.failure_rate.map(|rate| format!("Chances assume that {}.", risk_text::rate(rate)));
+    let note = found.failure_rate.map(|rate| format!("Chances assume that {}.", risk_text::describe_rate(rate)));
     table("With one fault", &note.unwrap_or_default(), columns)
 }
 
 /// Maintenance windows, extra capacity and its price.
-pub(super) fn costs(found: &Comparison) -> Table {
+pub(super) fn costs_table(found: &Comparison) -> Table {
     let rows = &found.rows;
     let windows = ["windows", "Windows", "is the number of maintenance windows needed at the 95th percentile"];
     let peak = ["peak nodes", "Peak extra nodes", "is the most nodes above the normal cluster size in any run"];
     let hours = ["node-hours", "Extra node-hours", "is the mean use above that size"];
     let cost = ["cost", "Cost", "is the price of those node-hours"];
     let columns = [
-        column(rows, windows, NONE, |row| row.maintenance_windows.map(count)),
-        column(rows, peak, NONE, |row| Some(count(row.peak_extra_nodes))),
-        column(rows, hours, NONE, |row| Some(accrued(row, row.extra_node_hours))),
-        column(rows, cost, NONE, |row| row.extra_cost.map(|cost| accrued(row, cost))),
+        column(rows, windows, MISSING_CELL, |row| row.maintenance_windows.map(count)),
+        column(rows, peak, MISSING_CELL, |row| Some(count(row.peak_extra_nodes))),
+        column(rows, hours, MISSING_CELL, |row| Some(format_accrued(row, row.extra_node_hours))),
+        column(rows, cost, MISSING_CELL, |row| row.extra_cost.map(|cost| format_accrued(row, cost))),
     ];
     let never_ends = rows.iter().any(|row| row.endings.keys().any(|ending| !ending.is_final()));
     let note = "\"+\" marks an upgrade that never ends, and is counted only until the simulation stops.";
@@ -178,7 +178,7 @@ pub(super) fn costs(found: &Comparison) -> Table {
 }
 
 /// How close each variant came to an outage.
-pub(super) fn margins(found: &Comparison) -> Table {
+pub(super) fn safety_margins_table(found: &Comparison) -> Table {
     let rows = &found.rows;
     let tolerance = [
         "tolerance",
@@ -196,9 +196,11 @@ pub(super) fn margins(found: &Comparison) -> Table {
     let columns = [
         column(rows, tolerance, NOT_OBSERVABLE, |row| row.quorum_margin.map(|margin| format!("{margin:+}"))),
         column(rows, gap, NOT_OBSERVABLE, |row| row.api_gap_s.map(short_length)),
-        column(rows, moves, NONE, |row| Some(format!("{:.1}", row.moves_per_pod))),
-        column(rows, ready, NONE, |row| row.min_ready.as_ref().map(|(_, share)| format!("{:.0}%", share * 100.0))),
-        column(rows, no_return, NONE, |row| row.no_return_s.map(short_length)),
+        column(rows, moves, MISSING_CELL, |row| Some(format!("{:.1}", row.moves_per_pod))),
+        column(rows, ready, MISSING_CELL, |row| {
+            row.min_ready.as_ref().map(|(_, share)| format!("{:.0}%", share * 100.0))
+        }),
+        column(rows, no_return, MISSING_CELL, |row| row.no_return_s.map(short_length)),
     ];
     let is_hidden = columns.iter().flatten().flat_map(|column| &column.cells).any(|cell| cell == NOT_OBSERVABLE);
     let note = "\"n/o\" means not observable, because the control plane is managed.";
@@ -206,18 +208,20 @@ pub(super) fn margins(found: &Comparison) -> Table {
 }
 
 /// The table that compares every other variant with the top-ranked variant on the same seeds.
-pub(super) fn paired(found: &Comparison) -> Table {
+pub(super) fn paired_table(found: &Comparison) -> Table {
     let pairs = &found.pairs;
-    let range = |interval: Option<(f64, f64)>| interval.map(|(low, high)| format!("{}..{}", signed(low), signed(high)));
+    let range = |interval: Option<(f64, f64)>| {
+        interval.map(|(low, high)| format!("{}..{}", signed_duration(low), signed_duration(high)))
+    };
     let worse = ["worse", "Worse", "counts the seeds that refute this variant but not the first"];
     let better = ["better", "Better", "counts the reverse"];
     let p = ["p", "p", "is the p-value of that difference (exact McNemar test, Holm-corrected over all pairs)"];
     let columns = [
-        column(pairs, worse, NONE, |pair: &Pair| Some(count(pair.only.1))),
-        column(pairs, better, NONE, |pair| Some(count(pair.only.0))),
-        column(pairs, p, NONE, |pair| Some(format!("{:.3}", pair.p))),
-        column(pairs, ["at risk", "Time at risk", ""], NONE, |pair| range(pair.exposed_s)),
-        column(pairs, ["duration", "Duration", ""], NONE, |pair| range(pair.seconds)),
+        column(pairs, worse, MISSING_CELL, |pair: &Pair| Some(count(pair.only.1))),
+        column(pairs, better, MISSING_CELL, |pair| Some(count(pair.only.0))),
+        column(pairs, p, MISSING_CELL, |pair| Some(format!("{:.3}", pair.p))),
+        column(pairs, ["at risk", "Time at risk", ""], MISSING_CELL, |pair| range(pair.exposed_s)),
+        column(pairs, ["duration", "Duration", ""], MISSING_CELL, |pair| range(pair.seconds)),
     ];
     let note = format!(
         "Times are median differences from the first variant, each with its own {} confidence interval.",
@@ -239,7 +243,7 @@ impl Table {
     }
 
     /// Appends the columns of another table that has the same rows.
-    pub(super) fn beside(mut self, other: Table) -> Table {
+    pub(super) fn with_columns_of(mut self, other: Table) -> Table {
         self.columns.extend(other.columns);
         Table { note: format!("{} {}", self.note, other.note), ..self }
     }
@@ -252,7 +256,7 @@ impl Table {
 }
 
 /// How the variants were simulated and ranked.
-pub(super) fn method(found: &Comparison) -> String {
+pub(super) fn method_text(found: &Comparison) -> String {
     format!(
         "Each variant was simulated with the same {} and model version {}. Variants are ranked by objectives met, \
          then completed upgrades, then time at risk of dropping requests, {}then duration.",
@@ -286,20 +290,20 @@ pub(super) fn details(row: &Row, seeds: u64) -> Vec<String> {
     }
     let flaws = row.risk.as_ref().map_or(&[][..], |risk| &risk.flaws);
     for flaw in flaws.iter().take(FLAWS_LISTED) {
-        let exposure = risk_text::exposure(flaw).map(|exposure| format!(": window {exposure}"));
+        let exposure = risk_text::window_text(flaw).map(|exposure| format!(": window {exposure}"));
         lines.push(format!("flaw: {}{}", flaw.title, exposure.unwrap_or_default()));
     }
     if let more @ 1.. = flaws.len().saturating_sub(FLAWS_LISTED) {
         lines.push(format!("and {} in the JSON result", counted(more as u64, "more flaw")));
     }
     if let Some(state) = &row.final_state {
-        lines.push(final_state(state, row.mechanism.iter().any(|line| mentions(line, state))));
+        lines.push(final_state(state, row.mechanism.iter().any(|line| mentions_blocker(line, state))));
         lines.extend(state.nodes.iter().map(|nodes| format!("  {}", node_count(nodes))));
     }
     lines
 }
 
-fn mentions(line: &str, state: &FinalState) -> bool {
+fn mentions_blocker(line: &str, state: &FinalState) -> bool {
     state.blocker.as_ref().is_some_and(|blocker| line.contains(blocker.as_str()))
 }
 

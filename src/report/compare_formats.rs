@@ -4,7 +4,7 @@ use super::canvas::DrawError;
 use super::formats::table::{Cell, table};
 use super::{compare_html, compare_markdown};
 use crate::prove::compare::Comparison;
-use crate::prove::drawn::{Drawn, seconds};
+use crate::prove::drawn::{Drawn, to_seconds};
 
 /// A report format for comparisons.
 #[derive(Debug)]
@@ -38,7 +38,7 @@ pub static CATALOG: &[ComparisonFormat] = &[
         name: "csv-seeds",
         file: "seeds.csv",
         about: "CSV of a comparison, with one line for each variant and seed",
-        render: |found| Ok(seeds(found)),
+        render: |found| Ok(seeds_csv(found)),
     },
 ];
 
@@ -47,7 +47,7 @@ pub fn find(name: &str) -> Option<&'static ComparisonFormat> {
     CATALOG.iter().find(|format| format.name == name)
 }
 
-fn seeds(found: &Comparison) -> String {
+fn seeds_csv(found: &Comparison) -> String {
     let head = [
         "variant",
         "seed",
@@ -64,12 +64,13 @@ fn seeds(found: &Comparison) -> String {
         "extra_cost",
         "digest",
     ];
-    let runs = found.rows.iter().flat_map(|row| row.runs.iter().zip(1..).map(|(run, seed)| line(&row.name, seed, run)));
+    let runs =
+        found.rows.iter().flat_map(|row| row.runs.iter().zip(1..).map(|(run, seed)| csv_row(&row.name, seed, run)));
     // Writing to memory cannot fail.
     table(head, runs).unwrap_or_default()
 }
 
-fn line(variant: &str, seed: u64, run: &Drawn) -> [Cell; 14] {
+fn csv_row(variant: &str, seed: u64, run: &Drawn) -> [Cell; 14] {
     let verdict = match (run.holds, run.refuted) {
         (true, _) => "holds",
         (false, true) => "refuted",
@@ -81,9 +82,9 @@ fn line(variant: &str, seed: u64, run: &Drawn) -> [Cell; 14] {
         Cell::text(verdict),
         Cell::text(&run.violated.join(" ")),
         Cell::text(run.ending.name()),
-        Cell::seconds(run.duration.map(seconds)),
+        Cell::seconds(run.duration.map(to_seconds)),
         Cell::count(run.lost),
-        Cell::seconds(Some(seconds(run.exposed))),
+        Cell::seconds(Some(to_seconds(run.exposed))),
         Cell::count(run.fired.len() as u64),
         run.windows.map_or_else(|| Cell::text(""), Cell::count),
         Cell::count(run.peak_extra_nodes),

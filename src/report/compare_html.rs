@@ -1,10 +1,10 @@
 //! A comparison as one HTML file, without scripts or external resources.
 
 use super::canvas::DrawError;
-use super::compare_content::{self as content, Status, Table};
+use super::compare_content::{self as content, Table, VariantStatus};
 use super::figures::counted;
 use super::heat_map::HeatMap;
-use super::replay::markup;
+use super::replay::escape_html;
 use super::{caveats, command, compare_plot, winner};
 use crate::prove::compare::Comparison;
 use crate::sim::outcome::Verdict;
@@ -12,11 +12,15 @@ use crate::sim::outcome::Verdict;
 const STYLE: &str = include_str!("compare_html.css");
 
 pub(super) fn render(found: &Comparison) -> Result<String, DrawError> {
-    let (name, variants) = (markup(&found.scenario.name), found.rows.len());
+    let (name, variants) = (escape_html(&found.scenario.name), found.rows.len());
     let chart = figure(&compare_plot::without_title(found).svg()?, "Cost against duration of each variant");
     let mut body = vec![
         recommendation(found),
-        section("ranking", "Ranking", &table(found, &content::results(found).beside(content::costs(found)))),
+        section(
+            "ranking",
+            "Ranking",
+            &table(found, &content::results_table(found).with_columns_of(content::costs_table(found))),
+        ),
     ];
     let risks = content::risks(found);
     body.extend((!risks.columns.is_empty()).then(|| section("risks", risks.title, &table(found, &risks))));
@@ -27,11 +31,11 @@ pub(super) fn render(found: &Comparison) -> Result<String, DrawError> {
     }
     body.push(section("assumptions", "Assumptions", &assumptions(found)));
     if !found.command.is_empty() {
-        let command = format!("<pre><code>{}</code></pre>", markup(&command::line(&found.command)));
+        let command = format!("<pre><code>{}</code></pre>", escape_html(&command::quoted_line(&found.command)));
         body.push(section("reproduce", "Reproduce", &command));
     }
     body.push(section("variants", "Variants in detail", &details(found)));
-    for (id, figures) in [("margins", content::margins(found)), ("paired", content::paired(found))] {
+    for (id, figures) in [("margins", content::safety_margins_table(found)), ("paired", content::paired_table(found))] {
         body.extend((!figures.columns.is_empty()).then(|| section(id, figures.title, &table(found, &figures))));
     }
     Ok(format!(
@@ -42,13 +46,13 @@ pub(super) fn render(found: &Comparison) -> Result<String, DrawError> {
          <header><p class=\"eyebrow\">Upgrade comparison · {variants} variants · {seeds} each</p>\
          <h1>{name}</h1><p class=\"about\">{about}</p></header>\n<main>\n{body}</main>\n\
          <footer>Simulated by rollproof {program}, model version {model}. Digest {digest}.</footer>\n</body>\n</html>\n",
-        headline = markup(&winner::headline(found)),
+        headline = escape_html(&winner::headline(found)),
         seeds = counted(found.seeds, "seed"),
-        about = markup(&found.about),
+        about = escape_html(&found.about),
         body = body.concat(),
         program = env!("CARGO_PKG_VERSION"),
-        model = markup(&found.model_version),
-        digest = markup(&found.digest),
+        model = escape_html(&found.model_version),
+        digest = escape_html(&found.digest),
     ))
 }
 
@@ -63,34 +67,34 @@ fn figure(svg: &str, description: &str) -> String {
 }
 
 /// Escapes each text and wraps it in the `open` and `close` tags.
-fn each(texts: &[String], open: &str, close: &str) -> String {
-    texts.iter().map(|text| format!("{open}{}{close}", markup(text))).collect()
+fn wrap_each(texts: &[String], open: &str, close: &str) -> String {
+    texts.iter().map(|text| format!("{open}{}{close}", escape_html(text))).collect()
 }
 
-const fn class(status: Status) -> &'static str {
+const fn css_class(status: VariantStatus) -> &'static str {
     match status {
-        Status::Winner => "winner",
-        Status::Safe => "safe",
-        Status::Inconclusive => "inconclusive",
-        Status::Unsafe => "unsafe",
+        VariantStatus::Winner => "winner",
+        VariantStatus::Safe => "safe",
+        VariantStatus::Inconclusive => "inconclusive",
+        VariantStatus::Unsafe => "unsafe",
     }
 }
 
 fn badge(found: &Comparison, index: usize) -> String {
-    let status = Status::of(found, index);
-    format!("<span class=\"badge {}\">{}</span>", class(status), status.describe(&found.rows[index]))
+    let status = VariantStatus::of(found, index);
+    format!("<span class=\"badge {}\">{}</span>", css_class(status), status.describe(&found.rows[index]))
 }
 
 fn recommendation(found: &Comparison) -> String {
     let mut cautions = winner::cautions(found);
     if found.verdict() == Verdict::Undecided {
-        cautions.insert(0, format!("Undecided: {}.", content::UNDECIDED));
+        cautions.insert(0, format!("Undecided: {}.", content::UNDECIDED_WARNING));
     }
     let mut headline = winner::headline(found);
     let mut figures = String::new();
     if let Some(row) = found.rows.first().filter(|_| found.winner.is_some()) {
         headline = format!("Use {}", row.label);
-        let table = content::results(found).beside(content::costs(found));
+        let table = content::results_table(found).with_columns_of(content::costs_table(found));
         // The sentences already give the ranking criteria, so the tiles show only duration and cost.
         let start = table.columns.iter().position(|column| column.short == "duration").unwrap_or_default();
         let tile = |it: &content::Column| format!("<div><dt>{}</dt><dd>{}</dd></div>", it.long, it.cells[0]);
@@ -100,9 +104,9 @@ fn recommendation(found: &Comparison) -> String {
         "<section id=\"recommendation\" class=\"{}\">\n<p class=\"eyebrow\">Recommendation</p><h2>{}</h2>\n\
          {}{figures}{}\n</section>\n",
         if found.winner.is_some() { "has-winner" } else { "no-winner" },
-        markup(&headline),
-        each(&winner::reasons(found), "<p>", "</p>"),
-        each(&cautions, "<p class=\"caution\">", "</p>"),
+        escape_html(&headline),
+        wrap_each(&winner::reasons(found), "<p>", "</p>"),
+        wrap_each(&cautions, "<p class=\"caution\">", "</p>"),
     )
 }
 
@@ -112,10 +116,10 @@ fn table(found: &Comparison, table: &Table) -> String {
         format!(
             "<tr class=\"{}\"><td class=\"rank\">{rank}</td><th scope=\"row\"><a href=\"#variant-{rank}\">{}</a></th>\
              <td class=\"status\">{}</td>{}</tr>\n",
-            class(Status::of(found, index)),
-            markup(&found.rows[index].label),
+            css_class(VariantStatus::of(found, index)),
+            escape_html(&found.rows[index].label),
             badge(found, index),
-            cells.iter().map(|cell| format!("<td>{}</td>", markup(cell))).collect::<String>(),
+            cells.iter().map(|cell| format!("<td>{}</td>", escape_html(cell))).collect::<String>(),
             rank = index + 1,
         )
     };
@@ -124,21 +128,22 @@ fn table(found: &Comparison, table: &Table) -> String {
          <th scope=\"col\" class=\"left\">Variant</th><th scope=\"col\" class=\"left\">Result</th>{headings}</tr></thead>\n\
          <tbody>\n{}</tbody></table></div>\n<p class=\"note\">{}</p>",
         table.rows().map(line).collect::<String>(),
-        markup(&table.legend(|column| column.long))
+        escape_html(&table.legend(|column| column.long))
     )
 }
 
 fn assumptions(found: &Comparison) -> String {
     let before = found.existing_problems.iter().map(|problem| ("Before the upgrade", problem.clone()));
     let notes = caveats::paragraphs(&found.caveats, found.verdict()).into_iter().chain(content::assumptions(found));
-    let notes = [("Method", content::method(found))].into_iter().chain(notes).chain(before);
-    let notes: String = notes.map(|(label, note)| format!("<dt>{label}</dt><dd>{}</dd>\n", markup(&note))).collect();
+    let notes = [("Method", content::method_text(found))].into_iter().chain(notes).chain(before);
+    let notes: String =
+        notes.map(|(label, note)| format!("<dt>{label}</dt><dd>{}</dd>\n", escape_html(&note))).collect();
     let rows: String = (found.differences.iter())
         .map(|it| {
             format!(
                 "<tr><th scope=\"row\"><code>{}</code></th><td>{}</td></tr>\n",
-                markup(&it.key),
-                markup(&it.message)
+                escape_html(&it.key),
+                escape_html(&it.message)
             )
         })
         .collect();
@@ -152,14 +157,18 @@ fn assumptions(found: &Comparison) -> String {
 fn details(found: &Comparison) -> String {
     let card = |(index, row): (usize, &crate::prove::compare::Row)| {
         let item = |line: &String| {
-            format!("<li{}>{}</li>", if line.starts_with(' ') { " class=\"nested\"" } else { "" }, markup(line.trim()))
+            format!(
+                "<li{}>{}</li>",
+                if line.starts_with(' ') { " class=\"nested\"" } else { "" },
+                escape_html(line.trim())
+            )
         };
         format!(
             "<article id=\"variant-{rank}\"><h3><span>{rank}. {}</span> {}</h3>\n<p class=\"settings\">{}</p>\n\
              <ul>{}</ul></article>\n",
-            markup(&row.label),
+            escape_html(&row.label),
             badge(found, index),
-            each(&row.settings, "<code>", "</code> "),
+            wrap_each(&row.settings, "<code>", "</code> "),
             content::details(row, found.seeds).iter().map(item).collect::<String>(),
             rank = index + 1,
         )

@@ -1,45 +1,49 @@
 //! A comparison in GitHub's Markdown. The charts are links to the files beside it.
 
-use super::compare_content::{self as content, Status, Table};
-use super::formats::markdown::text;
+use super::compare_content::{self as content, Table, VariantStatus};
+use super::formats::markdown::escape_md;
 use super::heat_map::HeatMap;
 use super::{caveats, command, winner};
 use crate::prove::compare::Comparison;
 use crate::sim::outcome::Verdict;
 
 pub(super) fn render(found: &Comparison) -> String {
-    let mut blocks = vec![format!("# {}: {}", text(&found.scenario.name), text(&winner::headline(found)))];
+    let mut blocks = vec![format!("# {}: {}", escape_md(&found.scenario.name), escape_md(&winner::headline(found)))];
     if found.verdict() == Verdict::Undecided {
-        blocks.push(format!("**Undecided:** {}.", content::UNDECIDED));
+        blocks.push(format!("**Undecided:** {}.", content::UNDECIDED_WARNING));
     }
-    blocks.extend(["## Recommendation".to_owned(), list(winner::reasons(found).iter().map(|it| text(it)))]);
-    blocks.extend(winner::cautions(found).iter().map(|caution| format!("> **Caution:** {}", text(caution))));
-    blocks.push(table(found, "Ranking", &content::results(found).beside(content::costs(found))));
+    blocks.extend(["## Recommendation".to_owned(), list(winner::reasons(found).iter().map(|it| escape_md(it)))]);
+    blocks.extend(winner::cautions(found).iter().map(|caution| format!("> **Caution:** {}", escape_md(caution))));
+    blocks.push(table(found, "Ranking", &content::results_table(found).with_columns_of(content::costs_table(found))));
     let risks = content::risks(found);
     blocks.extend((!risks.columns.is_empty()).then(|| table(found, risks.title, &risks)));
     blocks.push("![Cost against duration, with the unsafe variants marked](compare.svg)".to_owned());
     blocks.extend(HeatMap::applies_to(found).then(|| "![Heat map of the two factors](heat-map.svg)".to_owned()));
-    blocks.extend(["## Assumptions".to_owned(), text(&content::method(found))]);
+    blocks.extend(["## Assumptions".to_owned(), escape_md(&content::method_text(found))]);
     let before = found.existing_problems.iter().map(|problem| ("Before the upgrade", problem.clone()));
     let notes = caveats::paragraphs(&found.caveats, found.verdict()).into_iter().chain(content::assumptions(found));
-    blocks.push(list(notes.chain(before).map(|(label, note)| format!("**{label}:** {}", text(&note)))));
+    blocks.push(list(notes.chain(before).map(|(label, note)| format!("**{label}:** {}", escape_md(&note)))));
     if !found.differences.is_empty() {
-        let rows = found.differences.iter().map(|it| format!("| {} | {} |\n", text(&it.key), text(&it.message)));
+        let rows =
+            found.differences.iter().map(|it| format!("| {} | {} |\n", escape_md(&it.key), escape_md(&it.message)));
         blocks.push("These settings differ although you did not vary them:".to_owned());
         blocks.push(format!("| Setting | Values |\n|---|---|\n{}", rows.collect::<String>()));
     }
     if !found.command.is_empty() {
-        blocks.push(format!("## Reproduce\n\n    {}", command::line(&found.command)));
+        blocks.push(format!("## Reproduce\n\n    {}", command::quoted_line(&found.command)));
     }
-    for figures in [content::margins(found), content::paired(found)].iter().filter(|it| !it.columns.is_empty()) {
+    for figures in
+        [content::safety_margins_table(found), content::paired_table(found)].iter().filter(|it| !it.columns.is_empty())
+    {
         blocks.push(table(found, figures.title, figures));
     }
     blocks.push("## Variants".to_owned());
     for (index, row) in found.rows.iter().enumerate() {
-        blocks.push(format!("### {}. {}", index + 1, text(&row.name)));
+        blocks.push(format!("### {}. {}", index + 1, escape_md(&row.name)));
         let settings = (!row.settings.is_empty()).then(|| format!("settings: {}", row.settings.join(", ")));
         let lines = settings.into_iter().chain(content::details(row, found.seeds));
-        let item = |line: String| format!("{}- {}\n", if line.starts_with(' ') { "  " } else { "" }, text(line.trim()));
+        let item =
+            |line: String| format!("{}- {}\n", if line.starts_with(' ') { "  " } else { "" }, escape_md(line.trim()));
         blocks.push(lines.map(item).collect());
     }
     let blocks: Vec<&str> = blocks.iter().map(|block| block.trim_end()).filter(|block| !block.is_empty()).collect();
@@ -54,13 +58,13 @@ fn table(found: &Comparison, title: &str, table: &Table) -> String {
     let headings: String = table.columns.iter().map(|column| format!(" {} |", column.long)).collect();
     let line = |(index, cells): (usize, Vec<&str>)| {
         let row = &found.rows[index];
-        let status = Status::of(found, index).describe(row);
-        format!("| {} | {} | {status} | {} |\n", index + 1, text(&row.label), cells.join(" | "))
+        let status = VariantStatus::of(found, index).describe(row);
+        format!("| {} | {} | {status} | {} |\n", index + 1, escape_md(&row.label), cells.join(" | "))
     };
     format!(
         "## {title}\n\n| # | Variant | Result |{headings}\n|--:|---|---|{}\n{}\n{}",
         "--:|".repeat(table.columns.len()),
         table.rows().map(line).collect::<String>(),
-        text(&table.legend(|column| column.long))
+        escape_md(&table.legend(|column| column.long))
     )
 }

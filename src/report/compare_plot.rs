@@ -3,11 +3,11 @@
 //! Points carry their rank, and the names are listed beside the plot, so that no name is cut or overprinted.
 
 pub use super::canvas::DrawError;
-use super::canvas::{Canvas, Side, cut_to, text_width};
-use super::compare_content::{self as content, Status};
+use super::canvas::{Align, Canvas, text_width, truncate_to};
+use super::compare_content::{self as content, VariantStatus};
 use super::figures::counted;
 use super::legend::{self, Item, Swatch};
-use super::palette::{BLUE, GREEN, GRID, Ink, ORANGE, PAPER, RULE, SOFT, TEXT, VERMILLION};
+use super::palette::{AXIS_LINE, BLUE, GREEN, GRID, MUTED, ORANGE, Rgba, TEXT, VERMILLION, WHITE};
 use super::winner;
 use crate::prove::compare::{Comparison, Row};
 
@@ -15,11 +15,11 @@ use crate::prove::compare::{Comparison, Row};
 const WIDTH: i32 = 1200;
 const MARGIN: i32 = 28;
 /// The height of a title above the chart.
-pub(super) const TITLE: i32 = 50;
+pub(super) const TITLE_HEIGHT: i32 = 50;
 /// The left and right edge of the plot.
-const X: (i32, i32) = (84, 790);
+const PLOT_X: (i32, i32) = (84, 790);
 /// The left edge of the list of variants.
-const LIST: i32 = 840;
+const LIST_LEFT: i32 = 840;
 const PLOT_HEIGHT: i32 = 420;
 const BADGE_RADIUS: i32 = 12;
 pub(super) const TEXT_SIZE: i32 = 17;
@@ -47,7 +47,7 @@ pub fn png(found: &Comparison) -> Result<Vec<u8>, DrawError> {
 }
 
 fn with_title(found: &Comparison) -> Canvas {
-    let mut canvas = chart(found, TITLE);
+    let mut canvas = chart(found, TITLE_HEIGHT);
     title(&mut canvas, &format!("{}: {}", found.scenario.name, winner::headline(found)));
     canvas
 }
@@ -57,7 +57,7 @@ pub(super) fn without_title(found: &Comparison) -> Canvas {
 }
 
 pub(super) fn title(canvas: &mut Canvas, text: &str) {
-    canvas.bold((MARGIN, 30), &cut_to(text, WIDTH - 2 * MARGIN, 22, true), 22, TEXT, Side::Start);
+    canvas.bold((MARGIN, 30), &truncate_to(text, WIDTH - 2 * MARGIN, 22, true), 22, TEXT, Align::Start);
 }
 
 /// An axis from zero to a whole number of steps.
@@ -76,7 +76,7 @@ impl Axis {
         Axis { step, steps: (libm::ceil(end / step) as i32).max(1), pixels }
     }
 
-    fn at(&self, value: f64) -> i32 {
+    fn pixel(&self, value: f64) -> i32 {
         let share = value / (self.step * f64::from(self.steps));
         self.pixels.0 + (share * f64::from(self.pixels.1 - self.pixels.0)).round() as i32
     }
@@ -93,7 +93,7 @@ fn round_numbers(unit: f64) -> impl Iterator<Item = f64> {
 
 fn time_axis(longest_s: f64) -> Axis {
     let minutes = [1.0, 2.0, 5.0, 10.0, 15.0, 30.0, 60.0, 120.0, 240.0, 360.0, 720.0].map(|minutes| minutes * 60.0);
-    Axis::new(longest_s, minutes.into_iter().chain(round_numbers(86_400.0)), X)
+    Axis::new(longest_s, minutes.into_iter().chain(round_numbers(86_400.0)), PLOT_X)
 }
 
 fn time_label(seconds: f64) -> String {
@@ -113,10 +113,10 @@ fn chart(found: &Comparison, top: i32) -> Canvas {
         Item::new(Swatch::Solid, VERMILLION, "violates an objective"),
         Item::new(Swatch::Dot, ORANGE, "inconclusive"),
         Item::new(Swatch::Ring, BLUE, "recommended"),
-        Item::new(Swatch::Bar, SOFT, "5th to 95th percentile of the duration"),
+        Item::new(Swatch::Bar, MUTED, "5th to 95th percentile of the duration"),
     ];
-    legend::row(&mut canvas, (MARGIN, top + 12), &items, NOTE_SIZE);
-    let list_bottom = list(&mut canvas, found, top + 50);
+    legend::draw_row(&mut canvas, (MARGIN, top + 12), &items, NOTE_SIZE);
+    let list_bottom = draw_variant_list(&mut canvas, found, top + 50);
     let y = (top + 70, (top + 70 + PLOT_HEIGHT).max(list_bottom - 50));
     canvas.height = y.1 + 64;
     let plotted = || found.rows.iter().enumerate().filter(|(_, row)| row.completed > 0);
@@ -124,62 +124,67 @@ fn chart(found: &Comparison, top: i32) -> Canvas {
     let cost = |row: &Row| row.extra_cost.filter(|_| is_priced).unwrap_or(row.extra_node_hours);
     let across = time_axis(plotted().map(|(_, row)| row.seconds.high).fold(60.0, f64::max));
     let up = Axis::new(plotted().map(|(_, row)| cost(row)).fold(0.04, f64::max), round_numbers(0.01), (y.1, y.0));
-    axes(&mut canvas, &across, &up, if is_priced { "Cost of extra nodes (mean)" } else { "Extra node-hours (mean)" });
+    draw_axes(
+        &mut canvas,
+        &across,
+        &up,
+        if is_priced { "Cost of extra nodes (mean)" } else { "Extra node-hours (mean)" },
+    );
     let points: Vec<(usize, (i32, i32))> =
-        plotted().map(|(index, row)| (index, (across.at(row.seconds.median), up.at(cost(row))))).collect();
+        plotted().map(|(index, row)| (index, (across.pixel(row.seconds.median), up.pixel(cost(row))))).collect();
     for ((_, row), (_, at)) in plotted().zip(&points) {
-        let (from, to) = (across.at(row.seconds.low), across.at(row.seconds.high));
-        canvas.fill(from, at.1 - 1, to - from, 2, SOFT);
+        let (from, to) = (across.pixel(row.seconds.low), across.pixel(row.seconds.high));
+        canvas.fill(from, at.1 - 1, to - from, 2, MUTED);
     }
     if points.is_empty() {
-        let middle = ((X.0 + X.1) / 2, (y.0 + y.1) / 2 - 14);
-        canvas.text(middle, "No variant completes the upgrade.", TEXT_SIZE, SOFT, Side::Middle);
+        let middle = ((PLOT_X.0 + PLOT_X.1) / 2, (y.0 + y.1) / 2 - 14);
+        canvas.text(middle, "No variant completes the upgrade.", TEXT_SIZE, MUTED, Align::Middle);
     }
-    badges(&mut canvas, found, &points, y);
+    draw_badges(&mut canvas, found, &points, y);
     canvas
 }
 
-fn axes(canvas: &mut Canvas, across: &Axis, up: &Axis, title: &str) {
+fn draw_axes(canvas: &mut Canvas, across: &Axis, up: &Axis, title: &str) {
     let (bottom, top) = up.pixels;
     let decimals = [1.0, 0.1].into_iter().filter(|unit| up.step < unit * 0.99).count();
     for tick in up.ticks() {
-        canvas.line((X.0, up.at(tick)), (X.1, up.at(tick)), GRID);
-        canvas.text((X.0 - 16, up.at(tick)), &format!("{tick:.decimals$}"), NOTE_SIZE, SOFT, Side::End);
+        canvas.line((PLOT_X.0, up.pixel(tick)), (PLOT_X.1, up.pixel(tick)), GRID);
+        canvas.text((PLOT_X.0 - 16, up.pixel(tick)), &format!("{tick:.decimals$}"), NOTE_SIZE, MUTED, Align::End);
     }
     for tick in across.ticks() {
-        canvas.line((across.at(tick), top), (across.at(tick), bottom), GRID);
-        canvas.text((across.at(tick), bottom + 26), &time_label(tick), NOTE_SIZE, SOFT, Side::Middle);
+        canvas.line((across.pixel(tick), top), (across.pixel(tick), bottom), GRID);
+        canvas.text((across.pixel(tick), bottom + 26), &time_label(tick), NOTE_SIZE, MUTED, Align::Middle);
     }
-    canvas.path(vec![(X.0, top), (X.0, bottom), (X.1, bottom)], RULE, 1);
-    canvas.bold((MARGIN, top - 24), title, TEXT_SIZE, TEXT, Side::Start);
-    canvas.bold((X.1, bottom + 50), "Duration (median)", TEXT_SIZE, TEXT, Side::End);
+    canvas.path(vec![(PLOT_X.0, top), (PLOT_X.0, bottom), (PLOT_X.1, bottom)], AXIS_LINE, 1);
+    canvas.bold((MARGIN, top - 24), title, TEXT_SIZE, TEXT, Align::Start);
+    canvas.bold((PLOT_X.1, bottom + 50), "Duration (median)", TEXT_SIZE, TEXT, Align::End);
 }
 
-const fn color(status: Status) -> Ink {
+const fn color(status: VariantStatus) -> Rgba {
     match status {
-        Status::Winner | Status::Safe => GREEN,
-        Status::Inconclusive => ORANGE,
-        Status::Unsafe => VERMILLION,
+        VariantStatus::Winner | VariantStatus::Safe => GREEN,
+        VariantStatus::Inconclusive => ORANGE,
+        VariantStatus::Unsafe => VERMILLION,
     }
 }
 
 /// A variant's rank on a disc, or on a square if it is unsafe.
-fn badge(canvas: &mut Canvas, (x, y): (i32, i32), index: usize, status: Status) {
-    if status == Status::Unsafe {
+fn draw_badge(canvas: &mut Canvas, (x, y): (i32, i32), index: usize, status: VariantStatus) {
+    if status == VariantStatus::Unsafe {
         let half = BADGE_RADIUS - 1;
         canvas.fill(x - half, y - half, 2 * half, 2 * half, color(status));
     } else {
         canvas.dot((x, y), BADGE_RADIUS, color(status));
     }
-    if status == Status::Winner {
+    if status == VariantStatus::Winner {
         canvas.ring((x, y), BADGE_RADIUS + 3, BLUE);
     }
-    let ink = if status == Status::Inconclusive { TEXT } else { PAPER };
-    canvas.bold((x, y + 1), &(index + 1).to_string(), NOTE_SIZE, ink, Side::Middle);
+    let ink = if status == VariantStatus::Inconclusive { TEXT } else { WHITE };
+    canvas.bold((x, y + 1), &(index + 1).to_string(), NOTE_SIZE, ink, Align::Middle);
 }
 
 /// Draws each badge on its point or, if other points are close, beside it at the end of a line.
-fn badges(canvas: &mut Canvas, found: &Comparison, points: &[(usize, (i32, i32))], (top, bottom): (i32, i32)) {
+fn draw_badges(canvas: &mut Canvas, found: &Comparison, points: &[(usize, (i32, i32))], (top, bottom): (i32, i32)) {
     const DIRECTIONS: [(i32, i32); 8] = [(0, -1), (0, 1), (1, -1), (-1, -1), (1, 1), (-1, 1), (1, 0), (-1, 0)];
     let spacing = 2 * BADGE_RADIUS + 6;
     let distance = |one: (i32, i32), other: (i32, i32)| (one.0 - other.0).abs().max((one.1 - other.1).abs());
@@ -187,7 +192,7 @@ fn badges(canvas: &mut Canvas, found: &Comparison, points: &[(usize, (i32, i32))
     for &(index, point) in points.iter().filter(|(index, _)| *index < LISTED_MAX) {
         let is_free = |at: &(i32, i32)| {
             let clearance = if *at == point { spacing } else { BADGE_RADIUS + 8 };
-            (X.0..=X.1).contains(&at.0)
+            (PLOT_X.0..=PLOT_X.1).contains(&at.0)
                 && (top..=bottom).contains(&at.1)
                 && placed.iter().all(|(_, other)| distance(*at, *other) >= spacing)
                 && points.iter().all(|(other, its)| *other == index || distance(*at, *its) >= clearance)
@@ -195,21 +200,21 @@ fn badges(canvas: &mut Canvas, found: &Comparison, points: &[(usize, (i32, i32))
         let around =
             |ring: i32| DIRECTIONS.map(|(dx, dy)| (point.0 + dx * ring * spacing, point.1 + dy * ring * spacing));
         let at = (0..PLOT_HEIGHT / spacing).flat_map(around).find(is_free).unwrap_or(point);
-        canvas.line(point, at, RULE);
+        canvas.line(point, at, AXIS_LINE);
         placed.push((index, at));
     }
-    points.iter().rev().for_each(|&(index, point)| canvas.dot(point, 4, color(Status::of(found, index))));
-    placed.into_iter().for_each(|(index, at)| badge(canvas, at, index, Status::of(found, index)));
+    points.iter().rev().for_each(|&(index, point)| canvas.dot(point, 4, color(VariantStatus::of(found, index))));
+    placed.into_iter().for_each(|(index, at)| draw_badge(canvas, at, index, VariantStatus::of(found, index)));
 }
 
 /// Lists the variants from `top` down, and returns the bottom edge.
-fn list(canvas: &mut Canvas, found: &Comparison, top: i32) -> i32 {
-    let (left, mut y) = (LIST + 2 * BADGE_RADIUS, top);
+fn draw_variant_list(canvas: &mut Canvas, found: &Comparison, top: i32) -> i32 {
+    let (left, mut y) = (LIST_LEFT + 2 * BADGE_RADIUS, top);
     for (index, row) in found.rows.iter().enumerate().take(LISTED_MAX) {
-        let status = Status::of(found, index);
-        badge(canvas, (LIST, y + LINE_HEIGHT / 2), index, status);
+        let status = VariantStatus::of(found, index);
+        draw_badge(canvas, (LIST_LEFT, y + LINE_HEIGHT / 2), index, status);
         for line in wrapped(&row.label, WIDTH - left - 8, TEXT_SIZE) {
-            canvas.text((left, y), &line, TEXT_SIZE, TEXT, Side::Start);
+            canvas.text((left, y), &line, TEXT_SIZE, TEXT, Align::Start);
             y += LINE_HEIGHT;
         }
         let figures = match row.completed {
@@ -218,11 +223,17 @@ fn list(canvas: &mut Canvas, found: &Comparison, top: i32) -> i32 {
                 format!("{}, {:.2} node-hours, {}", content::duration(row), row.extra_node_hours, status.describe(row))
             }
         };
-        canvas.text((left, y), &figures, NOTE_SIZE, SOFT, Side::Start);
+        canvas.text((left, y), &figures, NOTE_SIZE, MUTED, Align::Start);
         y += LINE_HEIGHT + 8;
     }
     if let more @ 1.. = found.rows.len().saturating_sub(LISTED_MAX) {
-        canvas.text((left, y), &format!("and {}", counted(more as u64, "more variant")), NOTE_SIZE, SOFT, Side::Start);
+        canvas.text(
+            (left, y),
+            &format!("and {}", counted(more as u64, "more variant")),
+            NOTE_SIZE,
+            MUTED,
+            Align::Start,
+        );
         y += LINE_HEIGHT;
     }
     y

@@ -14,11 +14,11 @@ const NODE_LINES: usize = 10;
 const GROUP_COLUMNS: usize = 14;
 
 /// Names each injected fault, with its time.
-pub(super) fn faults(page: &mut Page, outcome: &Outcome) {
+pub(super) fn print_faults(page: &mut Page, outcome: &Outcome) {
     for fault in outcome.faults_fired.iter().take(FAULTS_SHOWN) {
         page.paragraph(&format!("  fault injected at {}: ", clock(fault.at_s)), &describe(fault));
     }
-    page.more("  ", outcome.faults_fired.len().saturating_sub(FAULTS_SHOWN), " injected faults");
+    page.and_more("  ", outcome.faults_fired.len().saturating_sub(FAULTS_SHOWN), " injected faults");
 }
 
 fn describe(fault: &FiredFault) -> String {
@@ -28,7 +28,7 @@ fn describe(fault: &FiredFault) -> String {
 }
 
 /// Prints the maintenance windows and extra capacity used and, if the upgrade did not complete, the state of the nodes.
-pub(super) fn section(page: &mut Page, outcome: &Outcome) {
+pub(super) fn print_section(page: &mut Page, outcome: &Outcome) {
     if let Some(windows) = outcome.upgrade.maintenance_windows {
         page.line(&format!("  maintenance windows used: {}", count(windows)));
     }
@@ -40,15 +40,15 @@ pub(super) fn section(page: &mut Page, outcome: &Outcome) {
     if outcome.upgrade.result == UpgradeResult::Completed || outcome.final_nodes.is_empty() {
         return;
     }
-    page.heading("FINAL STATE", &summary(&outcome.upgrade));
+    page.heading("FINAL STATE", &rollback_summary(&outcome.upgrade));
     for nodes in outcome.final_nodes.iter().take(NODE_LINES) {
         let group = padded(nodes.pool.as_deref().unwrap_or("control plane"), GROUP_COLUMNS);
-        page.paragraph(&format!("  {group}  "), &state(nodes));
+        page.paragraph(&format!("  {group}  "), &nodes_text(nodes));
     }
-    page.more("  ", outcome.final_nodes.len().saturating_sub(NODE_LINES), "");
+    page.and_more("  ", outcome.final_nodes.len().saturating_sub(NODE_LINES), "");
 }
 
-fn summary(upgrade: &Upgrade) -> String {
+fn rollback_summary(upgrade: &Upgrade) -> String {
     let began = upgrade.steps.iter().any(|step| step.phase == "rollback");
     let rollback = match (upgrade.rollback_s, began) {
         (Some(seconds), _) => format!("rolled back in {}", length(seconds)),
@@ -61,7 +61,7 @@ fn summary(upgrade: &Upgrade) -> String {
     }
 }
 
-fn state(nodes: &NodeCount) -> String {
+fn nodes_text(nodes: &NodeCount) -> String {
     let ready = if nodes.ready == nodes.nodes { "all".to_owned() } else { format!("only {}", count(nodes.ready)) };
     let cordoned = if nodes.cordoned > 0 { format!(", {} cordoned", count(nodes.cordoned)) } else { String::new() };
     format!("{} on {}, {ready} Ready{cordoned}", counted(nodes.nodes, "node"), nodes.version)

@@ -13,26 +13,26 @@ pub fn render(outcome: &Outcome, chains: &[(Reason, Vec<Step>)], look: impl Into
     let mut page = Page::new(look);
     let about = format!("{}, {}, seed {}", outcome.scenario.name, outcome.strategy, outcome.seed);
     if chains.is_empty() {
-        page.toned(Tone::Good, "nothing to explain: ", &format!("no invariant was violated ({about})"));
+        page.styled_line(Tone::Good, "nothing to explain: ", &format!("no invariant was violated ({about})"));
     }
     let findings: Vec<_> = outcome.findings.iter().filter(|finding| !finding.chain.is_empty()).collect();
     for finding in findings.iter().filter(|finding| finding.workload.is_some() && !chains.is_empty()) {
-        page.toned_paragraph(Tone::Bad, &format!("{}: ", finding.severity.name()), &finding.title());
+        page.styled_paragraph(Tone::Bad, &format!("{}: ", finding.severity.name()), &finding.title());
         page.paragraph("  ", &finding.description());
         finding.chain.iter().for_each(|line| page.paragraph("    ", &timed(line)));
-        page.gap();
+        page.blank_line();
     }
     for (index, (reason, steps)) in chains.iter().enumerate() {
         if index > 0 {
-            page.gap();
+            page.blank_line();
         }
-        page.toned(Tone::Bad, &format!("{}: ", reason.law), "");
+        page.styled_line(Tone::Bad, &format!("{}: ", reason.law), "");
         page.paragraph("  ", &format!("{} ({about})", reason.message));
         for step in steps {
             let margin = "  ".repeat(step.depth + 1);
             page.paragraph(&margin, &timed(&step.text));
             if let Some(reference) = step.reference {
-                page.toned(Tone::Dim, &format!("{margin}    [{reference}]"), "");
+                page.styled_line(Tone::Dim, &format!("{margin}    [{reference}]"), "");
             }
         }
     }

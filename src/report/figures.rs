@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn moments_are_minutes_and_seconds() {
+    fn times_are_formatted_as_minutes_and_seconds() {
         assert_eq!(clock(0.0), "0:00");
         assert_eq!(clock(187.31), "3:07");
         assert_eq!(clock(6187.0), "1:43:07");
@@ -84,14 +84,14 @@ mod tests {
     }
 
     #[test]
-    fn a_line_that_begins_with_seconds_tells_its_moment_as_all_others() {
+    fn leading_seconds_in_a_line_are_reformatted_as_a_clock_time() {
         assert_eq!(timed("  600.011 s web-1 is evicted"), "  10:00.011 web-1 is evicted");
         assert_eq!(timed("after 3 s it went"), "after 3 s it went");
         assert_eq!(timed("... 4 steps between"), "... 4 steps between");
     }
 
     #[test]
-    fn lengths_read_at_a_glance() {
+    fn durations_are_formatted_in_readable_units() {
         let read: Vec<String> = [0.0, 0.004, 0.41, 12.3, 59.7, 90.0, 1872.0, 7500.0].map(length).into();
         assert_eq!(read, ["0 s", "4 ms", "0.4 s", "12 s", "1 min", "1 min 30 s", "31 min 12 s", "2 h 05 min"]);
         assert_eq!([about(90.0), about(1872.0), about(7500.0)], ["90 s", "31 min", "2 h 05 min"]);
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn counts_keep_thousands_apart() {
+    fn counts_have_thousands_separators() {
         assert_eq!([count(0), count(999), count(1000), count(1_204_331)], ["0", "999", "1,000", "1,204,331"]);
         assert_eq!([counted(1, "request"), counted(2, "request")], ["1 request", "2 requests"]);
         assert_eq!(

@@ -42,7 +42,8 @@ pub fn finding(outcome: &Outcome) -> String {
         parts.push("version skew policy violated".to_owned());
     }
     let at_rest = outcome.upgrade.steps.is_empty().then(|| "no node was upgraded".to_owned());
-    let beside: String = at_rest.into_iter().chain(down_meanwhile(outcome)).map(|told| format!("; {told}")).collect();
+    let beside: String =
+        at_rest.into_iter().chain(unavailable_workloads_note(outcome)).map(|told| format!("; {told}")).collect();
     match (parts.first(), outcome.reasons.first(), outcome.verdict) {
         (Some(_), ..) => parts.join("; "),
         (None, Some(reason), Verdict::Refuted | Verdict::Undecided) => {
@@ -58,7 +59,7 @@ pub fn finding(outcome: &Outcome) -> String {
 }
 
 /// Names the workloads without simulated clients that lost all their Ready pods, since real clients may depend on them.
-fn down_meanwhile(outcome: &Outcome) -> Option<String> {
+fn unavailable_workloads_note(outcome: &Outcome) -> Option<String> {
     let is_left_out = |app: &String| outcome.requests.by_app.contains_key(app) || outcome.scaled_to_zero.contains(app);
     let mut down = outcome.pods.min_ready.iter().filter(|(app, ready)| **ready == 0 && !is_left_out(app));
     let first = down.next()?.0;
@@ -97,41 +98,41 @@ pub fn versions(trace: &Trace) -> Option<(Version, Version)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::sample;
+    use crate::report::fixtures;
 
     #[test]
-    fn a_title_states_the_finding() {
-        let (outcome, trace) = (sample::holds(), sample::book_trace());
+    fn title_gives_scenario_strategy_versions_duration_and_result() {
+        let (outcome, trace) = (fixtures::holds(), fixtures::small_trace());
         assert_eq!(
             title(&outcome, Some(&trace)),
             "book-ch18: kops-1.15, 1.14.10 to 1.15.7 in 31 min: no requests lost"
         );
-        assert_eq!(finding(&sample::refuted()), "41 of 1,204,331 requests lost");
+        assert_eq!(finding(&fixtures::refuted()), "41 of 1,204,331 requests lost");
     }
 
     #[test]
-    fn exposure_without_loss_is_called_luck() {
-        let mut outcome = sample::holds();
+    fn time_at_risk_is_reported_even_if_no_request_was_lost() {
+        let mut outcome = fixtures::holds();
         outcome.verdict = Verdict::Refuted;
         outcome.requests.exposed_s = 2.5;
         assert_eq!(finding(&outcome), "no requests lost with this seed, but at risk of dropping requests for 2.5 s");
     }
 
     #[test]
-    fn nothing_lost_is_only_said_where_something_was_sent() {
-        let mut outcome = sample::holds();
+    fn run_without_traffic_reports_that_no_requests_were_sent() {
+        let mut outcome = fixtures::holds();
         (outcome.requests.sent, outcome.requests.ok) = (0, 0);
         assert_eq!(finding(&outcome), "no requests were sent");
     }
 
     #[test]
-    fn a_stall_is_named_even_where_nothing_is_lost() {
-        assert_eq!(finding(&sample::stalled()), "the upgrade stalled");
+    fn stalled_upgrade_is_reported_even_without_request_loss() {
+        assert_eq!(finding(&fixtures::stalled()), "the upgrade stalled");
     }
 
     #[test]
-    fn an_undecided_run_names_what_was_not_met() {
-        let mut outcome = sample::holds();
+    fn undecided_run_reports_that_a_simulation_limit_was_reached() {
+        let mut outcome = fixtures::holds();
         outcome.verdict = Verdict::Undecided;
         assert_eq!(finding(&outcome), "a simulation limit was reached before a verdict");
     }

@@ -28,7 +28,7 @@ pub(super) struct Listing {
 
 /// Counts the workloads by their worst finding: `1 workload blocks the upgrade, 2 lose traffic, 9 are safe`. `None` if no
 /// workload has a finding that refutes the upgrade.
-pub(super) fn tally(outcome: &Outcome) -> Option<String> {
+pub(super) fn workload_tally(outcome: &Outcome) -> Option<String> {
     let mut worst: BTreeMap<&str, Severity> = BTreeMap::new();
     for finding in outcome.findings.iter().rev().filter(|finding| !finding.accepted) {
         worst.extend(finding.workload.as_deref().map(|workload| (workload, finding.severity)));
@@ -49,7 +49,7 @@ pub(super) fn tally(outcome: &Outcome) -> Option<String> {
 }
 
 /// Prints the findings, which must be sorted worst first.
-pub(super) fn section(page: &mut Page, findings: &[&Finding], listing: Listing) {
+pub(super) fn print_section(page: &mut Page, findings: &[&Finding], listing: Listing) {
     let mut groups: Vec<Vec<&Finding>> = Vec::new();
     let mut places = BTreeMap::new();
     for (index, finding) in findings.iter().enumerate() {
@@ -62,8 +62,8 @@ pub(super) fn section(page: &mut Page, findings: &[&Finding], listing: Listing) 
     let shown = if listing.is_complete || findings.len() <= LISTED_MAX { usize::MAX } else { MEMBERS_MAX };
     for group in &groups {
         match group.as_slice() {
-            [only] => single(page, only, listing),
-            several => grouped(page, several, shown, listing),
+            [only] => print_finding(page, only, listing),
+            several => print_group(page, several, shown, listing),
         }
     }
     if groups.iter().any(|group| group.len() > shown) {
@@ -71,7 +71,7 @@ pub(super) fn section(page: &mut Page, findings: &[&Finding], listing: Listing) 
     }
 }
 
-fn label(finding: &Finding) -> (Tone, &'static str) {
+fn severity_label(finding: &Finding) -> (Tone, &'static str) {
     match finding.severity {
         _ if finding.accepted => (Tone::Dim, "KNOWN   "),
         Severity::Blocks => (Tone::Bad, "BLOCKS  "),
@@ -81,25 +81,30 @@ fn label(finding: &Finding) -> (Tone, &'static str) {
     }
 }
 
-fn lost(finding: &Finding, listing: Listing) -> String {
+fn lost_requests_suffix(finding: &Finding, listing: Listing) -> String {
     match finding.lost {
         1.. if listing.counts_requests => format!(" ({} lost)", count(finding.lost)),
         _ => String::new(),
     }
 }
 
-fn single(page: &mut Page, finding: &Finding, listing: Listing) {
-    let (tone, label) = label(finding);
-    located(page, (tone, label), &format!("{}{}", finding.title(), lost(finding, listing)), finding);
+fn print_finding(page: &mut Page, finding: &Finding, listing: Listing) {
+    let (tone, label) = severity_label(finding);
+    print_title_with_location(
+        page,
+        (tone, label),
+        &format!("{}{}", finding.title(), lost_requests_suffix(finding, listing)),
+        finding,
+    );
     if finding.accepted {
         return page.paragraph(MARGIN, &format!("Accepted as {}, so it does not affect the verdict.", finding.id));
     }
     page.paragraph(MARGIN, &finding.description());
-    page.paragraph(MARGIN, &fix(&[finding]));
+    page.paragraph(MARGIN, &fix_text(&[finding]));
 }
 
 /// `Fix: ...`, with the option that accepts the findings if the fix recommends that.
-fn fix(findings: &[&Finding]) -> String {
+fn fix_text(findings: &[&Finding]) -> String {
     let accept = match findings {
         [first, ..] if !first.suggests_accepting() => String::new(),
         [only] => format!(" with --accept {}", only.id),
@@ -109,33 +114,34 @@ fn fix(findings: &[&Finding]) -> String {
     format!("Fix: {}{accept}.", findings.first().map_or("", |first| &first.fix))
 }
 
-fn grouped(page: &mut Page, group: &[&Finding], shown: usize, listing: Listing) {
-    let (first, (tone, label)) = (group[0], label(group[0]));
+fn print_group(page: &mut Page, group: &[&Finding], shown: usize, listing: Listing) {
+    let (first, (tone, label)) = (group[0], severity_label(group[0]));
     let what = if first.accepted { "Their findings are accepted." } else { first.explanation };
-    page.toned_paragraph(tone, label, &format!("{}. {what}", counted(group.len() as u64, "workload")));
+    page.styled_paragraph(tone, label, &format!("{}. {what}", counted(group.len() as u64, "workload")));
     if !first.accepted {
-        page.paragraph(MARGIN, &fix(group));
+        page.paragraph(MARGIN, &fix_text(group));
     }
     for finding in group.iter().take(shown) {
-        let title = format!("{}: {}{}", finding.object.qualified(), finding.problem, lost(finding, listing));
-        located(page, (Tone::Dim, "        - "), &title, finding);
+        let title =
+            format!("{}: {}{}", finding.object.qualified(), finding.problem, lost_requests_suffix(finding, listing));
+        print_title_with_location(page, (Tone::Dim, "        - "), &title, finding);
         if !finding.affects.is_empty() && first.severity == Severity::Outage && shown > MEMBERS_MAX {
             let named: Vec<&str> = finding.affects.iter().take(MEMBERS_MAX).map(String::as_str).collect();
             let more = if finding.affects.len() > MEMBERS_MAX { ", among others" } else { "" };
             page.paragraph("          ", &format!("also affects {}{more}", listed(&named)));
         }
     }
-    page.more("        - ", group.len().saturating_sub(shown), "");
+    page.and_more("        - ", group.len().saturating_sub(shown), "");
 }
 
 /// Prints a title with the finding's file location at the right edge, or on the next line if both do not fit.
-fn located(page: &mut Page, (tone, label): (Tone, &str), title: &str, finding: &Finding) {
-    let Some(location) = &finding.location else { return page.toned_paragraph(tone, label, title) };
+fn print_title_with_location(page: &mut Page, (tone, label): (Tone, &str), title: &str, finding: &Finding) {
+    let Some(location) = &finding.location else { return page.styled_paragraph(tone, label, title) };
     let used = columns(label) + columns(&escaped(title)) + columns(&escaped(location));
     match page.columns().checked_sub(used).filter(|spare| *spare >= 2) {
-        Some(spare) => page.toned(tone, label, &format!("{title}{}{location}", " ".repeat(spare))),
+        Some(spare) => page.styled_line(tone, label, &format!("{title}{}{location}", " ".repeat(spare))),
         None => {
-            page.toned_paragraph(tone, label, title);
+            page.styled_paragraph(tone, label, title);
             page.paragraph(&" ".repeat(columns(label)), location);
         }
     }

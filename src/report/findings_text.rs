@@ -1,6 +1,6 @@
 //! Terminal report of the findings of a scenario's static checks.
 
-use super::page::{COLUMNS, Page, window};
+use super::page::{DEFAULT_COLUMNS, Page, clamp_width};
 use crate::prove::checks::Finding;
 
 /// A finding, with the names of the other workloads that have the same finding.
@@ -13,12 +13,12 @@ pub struct Shared<'a> {
 pub fn shared(findings: &[Finding]) -> Vec<Shared<'_>> {
     let mut all: Vec<Shared<'_>> = Vec::new();
     for finding in findings {
-        let (name, rest) = parted(&finding.message);
+        let (name, rest) = split_at_name(&finding.message);
         let same = |one: &&mut Shared<'_>| {
             let other = one.finding;
             !name.is_empty()
                 && (other.rule, &other.help) == (finding.rule, &finding.help)
-                && parted(&other.message).1 == rest
+                && split_at_name(&other.message).1 == rest
         };
         match all.iter_mut().find(same) {
             Some(first) => first.others.push(name),
@@ -29,7 +29,7 @@ pub fn shared(findings: &[Finding]) -> Vec<Shared<'_>> {
 }
 
 /// Splits a message into its first name in backquotes and the text before and after it.
-fn parted(message: &str) -> (&str, (&str, &str)) {
+fn split_at_name(message: &str) -> (&str, (&str, &str)) {
     let mut parts = message.splitn(3, '`');
     let (before, name, after) = (parts.next(), parts.next(), parts.next());
     (name.unwrap_or_default(), (before.unwrap_or_default(), after.unwrap_or_default()))
@@ -37,25 +37,25 @@ fn parted(message: &str) -> (&str, (&str, &str)) {
 
 /// Renders each finding with its suggested fix. Returns an empty string if there are no findings.
 pub fn render(findings: &[Finding]) -> String {
-    render_within(findings, COLUMNS)
+    render_within(findings, DEFAULT_COLUMNS)
 }
 
 /// [`render`] for a terminal that is `columns` wide.
 pub fn render_within(findings: &[Finding], columns: usize) -> String {
-    let mut page = Page::within(window(columns), false);
-    lines(&mut page, findings);
+    let mut page = Page::with_width(clamp_width(columns), false);
+    print_findings(&mut page, findings);
     page.finish()
 }
 
 /// Prints each finding, followed by its suggested fix.
-pub(super) fn lines(page: &mut Page, findings: &[Finding]) {
+pub(super) fn print_findings(page: &mut Page, findings: &[Finding]) {
     /// The maximum number of other workloads that are named for one finding.
-    const NAMED: usize = 6;
+    const NAMED_MAX: usize = 6;
     for Shared { finding, others } in shared(findings) {
         page.paragraph("  note: ", &format!("{} ({})", finding.message, finding.rule));
         if !others.is_empty() {
-            let names: Vec<String> = others.iter().take(NAMED).map(|name| format!("`{name}`")).collect();
-            let more = match others.len().saturating_sub(NAMED) {
+            let names: Vec<String> = others.iter().take(NAMED_MAX).map(|name| format!("`{name}`")).collect();
+            let more = match others.len().saturating_sub(NAMED_MAX) {
                 0 => String::new(),
                 more => format!(" and {more} more"),
             };
@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn forty_apps_with_the_same_flaw_are_one_finding() {
+    fn identical_findings_for_forty_workloads_are_printed_once() {
         let finding = |app: usize| Finding {
             rule: "single-replica",
             message: format!("`web-{app}` has one replica"),

@@ -10,7 +10,7 @@ use crate::scenario;
 
 /// [`Advice::document`] as an edit of `original`, the text of the scenario that the advice is for.
 pub fn of_file(original: &str, advice: &Advice) -> String {
-    checked(edited(original, &advice.document), &advice.document)
+    edited_or_target(edit_to_match(original, &advice.document), &advice.document)
 }
 
 /// Like [`of_file`] for an imported scenario. A changed line loses the comment that says where its value was read.
@@ -20,18 +20,18 @@ pub fn of_import(imported: &Imported, advice: &Advice) -> String {
         Some((assignment, _)) => format!("{assignment}\n"),
         None => format!("{line}\n"),
     };
-    let text = edited(&imported.scenario, &advice.document).map(|text| text.lines().map(line).collect());
-    checked(text, &advice.document)
+    let text = edit_to_match(&imported.scenario, &advice.document).map(|text| text.lines().map(line).collect());
+    edited_or_target(text, &advice.document)
 }
 
 /// The edited text if it is the same scenario as `target`, or else `target` itself.
-fn checked(edited: Option<String>, target: &str) -> String {
+fn edited_or_target(edited: Option<String>, target: &str) -> String {
     let hash = |text: &str| scenario::parse("fixed", text, &[], None).ok().map(|scenario| scenario.hash);
     edited.filter(|text| hash(text).is_some_and(|own| Some(own) == hash(target))).unwrap_or_else(|| target.to_owned())
 }
 
 /// `original` with the fewest edits that give it the keys and values of `target`. `None` if either text is not TOML.
-fn edited(original: &str, target: &str) -> Option<String> {
+fn edit_to_match(original: &str, target: &str) -> Option<String> {
     let mut document: DocumentMut = original.trim_start_matches('\u{feff}').parse().ok()?;
     let target = target.parse::<DocumentMut>().ok()?.into_table().into_inline_table();
     update_table(document.as_table_mut(), &target);
@@ -146,9 +146,9 @@ min_available = 1
             .replace("\"2s\" }", "\"2s\", timeout = \"1s\" }")
             .replace("rps = 10\n", "rps = 10\npre_stop = \"10s\"\n")
             .replace("min_available", "max_unavailable");
-        assert_eq!(edited(ORIGINAL, target), Some(expected.clone()));
-        assert_eq!(edited(&ORIGINAL.replace('\n', "\r\n"), target), Some(expected.replace('\n', "\r\n")));
-        assert_eq!(edited(ORIGINAL, ORIGINAL).as_deref(), Some(ORIGINAL));
+        assert_eq!(edit_to_match(ORIGINAL, target), Some(expected.clone()));
+        assert_eq!(edit_to_match(&ORIGINAL.replace('\n', "\r\n"), target), Some(expected.replace('\n', "\r\n")));
+        assert_eq!(edit_to_match(ORIGINAL, ORIGINAL).as_deref(), Some(ORIGINAL));
     }
 
     #[test]
@@ -160,7 +160,7 @@ min_available = 1
             .replace("pre_stop = \"0s\"", "pre_stop = \"10s\"")
             .replace("min_available", "max_unavailable")
             .replace("count = 3", "count = 4");
-        assert_eq!(checked(edited(original, &target), &target), expected);
-        assert_eq!(checked(Some(original.to_owned()), &target), target);
+        assert_eq!(edited_or_target(edit_to_match(original, &target), &target), expected);
+        assert_eq!(edited_or_target(Some(original.to_owned()), &target), target);
     }
 }

@@ -9,11 +9,11 @@ pub(super) fn hints(outcome: &Outcome) -> Vec<String> {
     if !outcome.next.is_empty() {
         return outcome.next.clone();
     }
-    let caveat = caveats::next_step(&outcome.caveats).filter(|_| reasons::simulated(outcome).is_empty());
-    vec![caveat.unwrap_or_else(|| by_verdict(outcome)).to_owned()]
+    let caveat = caveats::next_step(&outcome.caveats).filter(|_| reasons::simulated_reasons(outcome).is_empty());
+    vec![caveat.unwrap_or_else(|| hint_for_verdict(outcome)).to_owned()]
 }
 
-fn by_verdict(outcome: &Outcome) -> &'static str {
+fn hint_for_verdict(outcome: &Outcome) -> &'static str {
     match outcome.verdict {
         Verdict::Undecided if outcome.reasons.iter().any(|reason| reason.law == LIMIT) => {
             "Raise the simulation limit named above in [limits], or make the scenario smaller."
@@ -43,15 +43,15 @@ fn by_verdict(outcome: &Outcome) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::sample;
+    use crate::report::fixtures;
 
     #[test]
-    fn a_refuted_run_leads_to_advice() {
-        assert!(hints(&sample::refuted())[0].contains("rollproof advise"));
+    fn refuted_run_suggests_the_advise_command() {
+        assert!(hints(&fixtures::refuted())[0].contains("rollproof advise"));
     }
 
     #[test]
     fn a_run_that_holds_without_etcd_failure_tolerance_says_so() {
-        assert!(hints(&sample::holds())[0].contains("no failure tolerance"));
+        assert!(hints(&fixtures::holds())[0].contains("no failure tolerance"));
     }
 }

@@ -16,7 +16,7 @@ const DECIMALS: usize = 6;
 /// infinity become `null`.
 pub fn render<T: Serialize>(found: &T) -> String {
     let mut bytes = Vec::new();
-    let mut serializer = Serializer::with_formatter(&mut bytes, Rounding::default());
+    let mut serializer = Serializer::with_formatter(&mut bytes, RoundingFormatter::default());
     found.serialize(&mut serializer).expect("could not serialize the result as JSON");
     bytes.push(b'\n');
     String::from_utf8(bytes).expect("the serialized JSON result is not valid UTF-8")
@@ -24,7 +24,7 @@ pub fn render<T: Serialize>(found: &T) -> String {
 
 /// serde_json's pretty formatter, with rounded floats.
 #[derive(Default)]
-struct Rounding {
+struct RoundingFormatter {
     pretty: PrettyFormatter<'static>,
 }
 
@@ -37,7 +37,7 @@ macro_rules! as_pretty {
     )+};
 }
 
-impl Formatter for Rounding {
+impl Formatter for RoundingFormatter {
     as_pretty! {
         begin_array();
         end_array();
@@ -51,7 +51,7 @@ impl Formatter for Rounding {
     }
 
     fn write_f64<W: ?Sized + io::Write>(&mut self, writer: &mut W, value: f64) -> io::Result<()> {
-        writer.write_all(rounded(value).as_bytes())
+        writer.write_all(format_float(value).as_bytes())
     }
 
     /// Writes characters that a terminal or browser would interpret as `\u` escapes, which parse back to the same text.
@@ -67,7 +67,7 @@ impl Formatter for Rounding {
 }
 
 /// Formats a float with one to six decimals, so that it never looks like an integer: `12.5`, `0.0`, `0.333333`.
-fn rounded(value: f64) -> String {
+fn format_float(value: f64) -> String {
     let text = format!("{value:.DECIMALS$}");
     let short = text.trim_end_matches('0');
     let short = if short.ends_with('.') { &text[..=short.len()] } else { short };
@@ -77,17 +77,17 @@ fn rounded(value: f64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::sample;
+    use crate::report::fixtures;
 
     #[test]
     fn floats_have_one_to_six_decimals() {
-        let texts: Vec<String> = [0.0, -0.0, 1.0, 0.5, 1.0 / 3.0, 1e-9, -1e-9, 100.25].map(rounded).into();
+        let texts: Vec<String> = [0.0, -0.0, 1.0, 0.5, 1.0 / 3.0, 1e-9, -1e-9, 100.25].map(format_float).into();
         assert_eq!(texts, ["0.0", "0.0", "1.0", "0.5", "0.333333", "0.0", "0.0", "100.25"]);
     }
 
     #[test]
     fn the_json_parses_back_with_its_fields_in_order() {
-        let outcome = sample::refuted();
+        let outcome = fixtures::refuted();
         let text = render(&outcome);
         let back: serde_json::Value = serde_json::from_str(&text).expect("it is JSON");
         assert_eq!(back["verdict"], "refuted");
@@ -102,8 +102,8 @@ mod tests {
     }
 
     #[test]
-    fn hidden_etcd_and_what_is_no_number_are_null() {
-        let mut outcome = sample::holds();
+    fn unobservable_etcd_and_nan_serialize_as_null() {
+        let mut outcome = fixtures::holds();
         outcome.etcd = None;
         outcome.cost.extra_node_hours = f64::NAN;
         let back: serde_json::Value = serde_json::from_str(&render(&outcome)).expect("it is JSON");
@@ -111,8 +111,8 @@ mod tests {
     }
 
     #[test]
-    fn hostile_names_stay_text_in_json() {
-        let mut outcome = sample::holds();
+    fn control_characters_in_names_are_escaped_and_round_trip() {
+        let mut outcome = fixtures::holds();
         outcome.scenario.name = "\u{1b}[31m\"</script>\u{2028}\u{202e}".to_owned();
         let text = render(&outcome);
         assert!(!text.contains(['\u{1b}', '\u{2028}', '\u{202e}']));

@@ -29,7 +29,7 @@ pub fn files(advice: &Advice, workloads: &[Workload], version: Version) -> Vec<(
         let (app, key) = change.path.strip_prefix("app.")?.split_once('.')?;
         Some(format!("app.{}.{key}", names.get(app)?))
     };
-    Patch::renamed(advice, &files, version, |change| path(change).unwrap_or_default()).files()
+    Patch::with_renamed_workloads(advice, &files, version, |change| path(change).unwrap_or_default()).files()
 }
 
 /// The objects that a record describes. Placeholders stand for a hook and a PodDisruptionBudget, so that a patch

@@ -6,11 +6,11 @@ use crate::lab::{CATALOG, Checked, Lab, Question, changes};
 
 /// Lists all labs.
 pub fn list() -> Json {
-    CATALOG.iter().enumerate().map(|(place, lab)| one((place + 1, lab))).collect()
+    CATALOG.iter().enumerate().map(|(place, lab)| lab_entry((place + 1, lab))).collect()
 }
 
 /// One lab's entry in the list.
-fn one((number, lab): (usize, &Lab)) -> Json {
+fn lab_entry((number, lab): (usize, &Lab)) -> Json {
     json!({
         "lab": number,
         "title": lab.title,
@@ -19,17 +19,17 @@ fn one((number, lab): (usize, &Lab)) -> Json {
         "text": lab.text,
         "real": lab.real,
         "may_change": lab.open,
-        "questions": asked(lab.questions),
+        "questions": questions_json(lab.questions),
     })
 }
 
-fn asked<'a>(questions: impl IntoIterator<Item = &'a Question>) -> Json {
+fn questions_json<'a>(questions: impl IntoIterator<Item = &'a Question>) -> Json {
     questions.into_iter().map(|question| json!({ "key": question.key, "asks": question.asks })).collect()
 }
 
 /// The output of `lab start`: the lab and the file to edit.
 pub fn begin(lab: (usize, &Lab), file: &str) -> Json {
-    json!({ "file": file, "exercise": one(lab) })
+    json!({ "file": file, "exercise": lab_entry(lab) })
 }
 
 /// The result of `lab check`. The fields for failure reasons that do not apply are empty.
@@ -39,7 +39,7 @@ pub fn checked((number, lab): (usize, &Lab), checked: &Checked) -> Json {
     match checked {
         Checked::Passed => {}
         Checked::Changed(paths) => changed = paths,
-        Checked::Unanswered(questions) => unanswered = asked(questions.iter().copied()),
+        Checked::Unanswered(questions) => unanswered = questions_json(questions.iter().copied()),
         Checked::Fails(reason, found) => {
             why = Some(reason);
             chain = found.as_ref().map_or(&[], |found| &found.chain);

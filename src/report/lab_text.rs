@@ -9,11 +9,11 @@ use crate::lab::{CATALOG, Checked, Lab, changes};
 /// Lists all labs.
 pub fn list(look: impl Into<Look>) -> String {
     let mut page = Page::new(look);
-    page.toned(Tone::Head, &format!("      {:<48} {:<15} minutes", "lab", "chapter 18"), "");
+    page.styled_line(Tone::Head, &format!("      {:<48} {:<15} minutes", "lab", "chapter 18"), "");
     for (place, lab) in CATALOG.iter().enumerate() {
         page.line(&format!("{:>4}  {:<48} {:<15} {:>7}", place + 1, lab.title, lab.chapter, lab.minutes));
     }
-    page.gap();
+    page.blank_line();
     page.line("Start the first lab with `rollproof lab start 1 lab-1`.");
     page.finish()
 }
@@ -21,22 +21,22 @@ pub fn list(look: impl Into<Look>) -> String {
 /// The instructions for a lab that was started in `folder`, where `file` is the one to edit.
 pub fn begin((number, lab): (usize, &Lab), folder: &str, file: &str, look: impl Into<Look>) -> String {
     let mut page = Page::new(look);
-    page.toned(Tone::Head, &format!("Lab {number}: {}", lab.title), "");
-    page.gap();
+    page.styled_line(Tone::Head, &format!("Lab {number}: {}", lab.title), "");
+    page.blank_line();
     for line in lab.text.lines() {
         page.line(line);
     }
-    page.gap();
+    page.blank_line();
     page.line(&format!(
         "Book reference: chapter 18, {}. Estimated time: {} minutes. To try this on a real cluster:",
         lab.chapter, lab.minutes
     ));
-    page.gap();
+    page.blank_line();
     for line in lab.real.lines() {
         page.line(&format!("    {line}"));
     }
     let folder = escaped(folder);
-    page.gap();
+    page.blank_line();
     page.paragraph("", &format!("Edit {folder}/{file}, then run: rollproof lab check {folder}"));
     page.paragraph("", &format!("For a hint, run: rollproof lab hint {folder}"));
     page.finish()
@@ -53,9 +53,9 @@ pub fn hint((number, of): (usize, usize), hint: &str, look: impl Into<Look>) -> 
 pub fn checked((number, lab): (usize, &Lab), checked: &Checked, folder: &str, look: impl Into<Look>) -> String {
     let mut page = Page::new(look);
     match checked {
-        Checked::Passed => page.toned(Tone::Good, &format!("✓ lab {number} passes: "), lab.title),
+        Checked::Passed => page.styled_line(Tone::Good, &format!("✓ lab {number} passes: "), lab.title),
         Checked::Changed(paths) => {
-            page.toned(
+            page.styled_line(
                 Tone::Bad,
                 &format!("✗ lab {number}: "),
                 "this lab does not allow changes to these keys; restore them",
@@ -66,13 +66,13 @@ pub fn checked((number, lab): (usize, &Lab), checked: &Checked, folder: &str, lo
             page.paragraph("  ", &format!("You may change: {open}."));
         }
         Checked::Unanswered(questions) => {
-            page.toned(Tone::Bad, &format!("✗ lab {number}: "), "these answers are missing or incorrect");
+            page.styled_line(Tone::Bad, &format!("✗ lab {number}: "), "these answers are missing or incorrect");
             for question in questions {
                 page.paragraph("    ", &format!("{}: {}", question.key, question.asks));
             }
         }
         Checked::Fails(why, found) => {
-            page.toned(Tone::Bad, &format!("✗ lab {number} still fails: "), "the goal is not met");
+            page.styled_line(Tone::Bad, &format!("✗ lab {number} still fails: "), "the goal is not met");
             page.paragraph("  ", why);
             for line in found.iter().flat_map(|found| &found.chain) {
                 page.paragraph("    ", &timed(line));
@@ -90,9 +90,9 @@ pub fn answers(tried: &[((usize, &Lab), bool)], look: impl Into<Look>) -> String
     let mut page = Page::new(look);
     for (place, ((number, lab), passes)) in tried.iter().enumerate() {
         if place > 0 {
-            page.gap();
+            page.blank_line();
         }
-        page.toned(Tone::Head, &format!("Lab {number}: {}", lab.title), "");
+        page.styled_line(Tone::Head, &format!("Lab {number}: {}", lab.title), "");
         for change in changes(lab.start, lab.solution) {
             page.line(&format!("    {change}"));
         }
@@ -100,8 +100,8 @@ pub fn answers(tried: &[((usize, &Lab), bool)], look: impl Into<Look>) -> String
             page.line(&format!("    {} = \"{}\"", question.key, question.answer));
         }
         match passes {
-            true => page.toned(Tone::Good, "  ✓ ", "this solution was just checked and passes"),
-            false => page.toned(Tone::Bad, "  ✗ ", "this solution fails its check; this is a bug in rollproof"),
+            true => page.styled_line(Tone::Good, "  ✓ ", "this solution was just checked and passes"),
+            false => page.styled_line(Tone::Bad, "  ✗ ", "this solution fails its check; this is a bug in rollproof"),
         }
         page.paragraph("  ", lab.why);
     }

@@ -11,7 +11,7 @@ use crate::world::messages::fact::{Fact, StepPhase};
 use crate::world::store::NodeReady;
 
 /// A time interval as (start, end) in seconds.
-pub(super) type Stretch = (f64, f64);
+pub(super) type Interval = (f64, f64);
 
 /// One timeline row: a node such as `workers-2` and its replacements, or the upgrade steps that concern no single node.
 #[derive(Clone, Debug, PartialEq)]
@@ -19,20 +19,20 @@ pub(super) struct Lane {
     /// The name shown beside the lane.
     pub(super) label: String,
     /// The group that the lane belongs to.
-    pub(super) kind: Kind,
+    pub(super) kind: LaneKind,
     /// The intervals in which the lane's successive instances existed, each with its Kubernetes version.
-    pub(super) lives: Vec<(Stretch, Version)>,
+    pub(super) lives: Vec<(Interval, Version)>,
     /// The upgrade phases, without overlaps.
-    pub(super) phases: Vec<(Stretch, StepPhase)>,
+    pub(super) phases: Vec<(Interval, StepPhase)>,
     /// The parts of `lives` in which the node was Ready.
-    pub(super) ready: Vec<(Stretch, Version)>,
+    pub(super) ready: Vec<(Interval, Version)>,
     /// The remaining parts of `lives`: the instance was running, but its node had not registered or was not Ready.
-    pub(super) unready: Vec<Stretch>,
+    pub(super) unready: Vec<Interval>,
 }
 
 /// The group that a lane belongs to.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Kind {
+pub(super) enum LaneKind {
     /// Upgrade steps that concern a whole node pool, the control plane or the cluster.
     Plan,
     /// The control-plane nodes.
@@ -47,10 +47,10 @@ pub(super) fn lanes(outcome: &Outcome, trace: &Trace) -> Vec<Lane> {
     let mut places: BTreeMap<String, usize> = BTreeMap::new();
     let mut lane_of: Vec<usize> = Vec::with_capacity(trace.names.nodes.len());
     for (node, label) in trace.names.nodes.entries() {
-        let base = place(label);
+        let base = base_node_name(label);
         let kind = match trace.names.master_of.get(node) {
-            Some(Some(_)) => Kind::Master,
-            Some(None) | None => Kind::Pool(pool(base).to_owned()),
+            Some(Some(_)) => LaneKind::Master,
+            Some(None) | None => LaneKind::Pool(pool_name(base).to_owned()),
         };
         let index = *places.entry(base.to_owned()).or_insert_with(|| {
             lanes.push(Lane::empty(base, kind));
@@ -58,38 +58,40 @@ pub(super) fn lanes(outcome: &Outcome, trace: &Trace) -> Vec<Lane> {
         });
         lane_of.push(index);
     }
-    for ((node, life), unready) in lives(trace).into_iter().zip(unready(trace)) {
-        life.into_iter().for_each(|(stretch, version)| lanes[lane_of[node.index()]].add(stretch, version, &unready));
+    for ((node, life), unready) in node_lifetimes(trace).into_iter().zip(not_ready_intervals(trace)) {
+        life.into_iter()
+            .for_each(|(stretch, version)| lanes[lane_of[node.index()]].add_lifetime(stretch, version, &unready));
     }
     for step in &outcome.upgrade.steps {
         let Some(&phase) = PHASES.iter().find(|phase| phase.name() == step.phase) else { continue };
-        let base = if places.contains_key(step.unit.as_str()) { step.unit.as_str() } else { place(&step.unit) };
+        let base =
+            if places.contains_key(step.unit.as_str()) { step.unit.as_str() } else { base_node_name(&step.unit) };
         let index = *places.entry(base.to_owned()).or_insert_with(|| {
-            lanes.push(Lane::empty(base, Kind::Plan));
+            lanes.push(Lane::empty(base, LaneKind::Plan));
             lanes.len() - 1
         });
         let end = step.end_s.unwrap_or(outcome.sim_seconds);
         lanes[index].phases.push(((step.start_s, end.max(step.start_s)), phase));
     }
     for lane in &mut lanes {
-        lane.phases = super::overlap::uncovered(&lane.phases);
+        lane.phases = super::overlap::visible_phases(&lane.phases);
     }
-    lanes.retain(|lane| lane.kind != Kind::Plan || lane.phases.iter().any(|((from, to), _)| to > from));
+    lanes.retain(|lane| lane.kind != LaneKind::Plan || lane.phases.iter().any(|((from, to), _)| to > from));
     lanes.cold_sort_by(|a, b| a.kind.cmp(&b.kind));
     lanes
 }
 
 impl Lane {
-    const fn new(label: String, kind: Kind) -> Lane {
+    const fn new(label: String, kind: LaneKind) -> Lane {
         Lane { label, kind, lives: Vec::new(), phases: Vec::new(), ready: Vec::new(), unready: Vec::new() }
     }
 
-    fn empty(label: &str, kind: Kind) -> Lane {
+    fn empty(label: &str, kind: LaneKind) -> Lane {
         Lane::new(label.to_owned(), kind)
     }
 
     /// Adds the time in which a node ran one version. `unready` lists, in order, when that node was not Ready.
-    fn add(&mut self, (from, to): Stretch, version: Version, unready: &[Stretch]) {
+    fn add_lifetime(&mut self, (from, to): Interval, version: Version, unready: &[Interval]) {
         self.lives.push(((from, to), version));
         let mut ready_from = from;
         for (start, end) in unready.iter().map(|(start, end)| (start.max(from), end.min(to))) {
@@ -104,7 +106,7 @@ impl Lane {
 }
 
 /// Strips the replacement number from a node name: `workers-2.1` becomes `workers-2`.
-fn place(label: &str) -> &str {
+fn base_node_name(label: &str) -> &str {
     match label.rsplit_once('.') {
         Some((base, ordinal)) if !base.is_empty() && is_number(ordinal) => base,
         Some(_) | None => label,
@@ -112,7 +114,7 @@ fn place(label: &str) -> &str {
 }
 
 /// Strips the node number to get the node pool's name: `workers-2` becomes `workers`.
-fn pool(place: &str) -> &str {
+fn pool_name(place: &str) -> &str {
     match place.rsplit_once('-') {
         Some((base, ordinal)) if !base.is_empty() && is_number(ordinal) => base,
         Some(_) | None => place,
@@ -124,14 +126,14 @@ fn is_number(text: &str) -> bool {
 }
 
 /// Each node's lifetime, split at every version change.
-fn lives(trace: &Trace) -> Vec<(NodeId, Vec<(Stretch, Version)>)> {
-    struct Life {
+fn node_lifetimes(trace: &Trace) -> Vec<(NodeId, Vec<(Interval, Version)>)> {
+    struct Lifetime {
         from: f64,
         to: Option<f64>,
         changes: Vec<(f64, Version)>,
     }
-    let born = |_| Life { from: 0.0, to: None, changes: Vec::new() };
-    let mut all: Vec<Life> = trace.names.nodes.ids().map(born).collect();
+    let born = |_| Lifetime { from: 0.0, to: None, changes: Vec::new() };
+    let mut all: Vec<Lifetime> = trace.names.nodes.ids().map(born).collect();
     for record in &trace.records {
         let at = record.at.secs_f64();
         if let Fact::MachineLaunched { node } = record.fact {
@@ -146,7 +148,7 @@ fn lives(trace: &Trace) -> Vec<(NodeId, Vec<(Stretch, Version)>)> {
         }
     }
     let end = trace.end.secs_f64();
-    let cut = |(index, life): (usize, Life)| {
+    let cut = |(index, life): (usize, Lifetime)| {
         let node = NodeId::from_index(index);
         let to = life.to.unwrap_or(end);
         let mut stretches = Vec::new();
@@ -165,7 +167,7 @@ fn lives(trace: &Trace) -> Vec<(NodeId, Vec<(Stretch, Version)>)> {
 }
 
 /// For each node, when it was not Ready. That includes the time from its launch until it first became Ready.
-fn unready(trace: &Trace) -> Vec<Vec<Stretch>> {
+fn not_ready_intervals(trace: &Trace) -> Vec<Vec<Interval>> {
     let mut since: BTreeMap<NodeId, f64> = BTreeMap::new();
     let mut stretches = vec![Vec::new(); trace.names.nodes.len()];
     for record in &trace.records {
@@ -187,11 +189,11 @@ fn unready(trace: &Trace) -> Vec<Vec<Stretch>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::sample;
+    use crate::report::fixtures;
 
     #[test]
-    fn a_replacement_stands_in_the_lane_of_what_it_replaces() {
-        let lanes = lanes(&sample::holds(), &sample::book_trace());
+    fn replacement_node_shares_the_lane_of_the_node_it_replaces() {
+        let lanes = lanes(&fixtures::holds(), &fixtures::small_trace());
         let labels: Vec<&str> = lanes.iter().map(|lane| lane.label.as_str()).collect();
         assert_eq!(labels, ["master-1", "master-2", "master-3", "nodes-1", "nodes-2", "nodes-3"]);
         let versions: Vec<String> = lanes[3].lives.iter().map(|(_, version)| version.to_string()).collect();
@@ -201,32 +203,35 @@ mod tests {
 
     #[test]
     fn an_instance_that_never_joins_is_never_ready() {
-        let mut trace = sample::book_trace();
+        let mut trace = fixtures::small_trace();
         let replacement = NodeId::from_index(trace.names.nodes.len() - 1);
         trace.records.retain(|record| !matches!(record.fact, Fact::NodeReadyIs { node, .. } if node == replacement));
-        let lane = lanes(&sample::holds(), &trace).pop().expect("a lane");
+        let lane = lanes(&fixtures::holds(), &trace).pop().expect("a lane");
         let (life, version) = lane.lives[1];
         assert_eq!(lane.unready.last(), Some(&life));
         assert!(lane.ready.iter().all(|((from, to), own)| *own != version || from == to));
     }
 
     #[test]
-    fn a_step_about_no_machine_gets_a_lane_of_its_own() {
-        let mut outcome = sample::holds();
+    fn cluster_wide_step_gets_its_own_lane() {
+        let mut outcome = fixtures::holds();
         outcome.upgrade.steps.push(crate::sim::outcome::Step {
             unit: "cluster".to_owned(),
             phase: "gate".to_owned(),
             start_s: 1.0,
             end_s: None,
         });
-        let lanes = lanes(&outcome, &sample::book_trace());
-        assert_eq!((lanes[0].label.as_str(), &lanes[0].kind), ("cluster", &Kind::Plan));
+        let lanes = lanes(&outcome, &fixtures::small_trace());
+        assert_eq!((lanes[0].label.as_str(), &lanes[0].kind), ("cluster", &LaneKind::Plan));
         assert_eq!(lanes[0].phases, [((1.0, outcome.sim_seconds), StepPhase::Gate)]);
     }
 
     #[test]
-    fn only_a_number_after_the_dot_is_an_incarnation() {
-        assert_eq!([place("workers-2.1"), place("ip-10.eu"), place("n.")], ["workers-2", "ip-10.eu", "n."]);
-        assert_eq!([pool("workers-2"), pool("gpu"), pool("a-b-12")], ["workers", "gpu", "a-b"]);
+    fn only_numeric_suffixes_are_stripped_from_node_names() {
+        assert_eq!(
+            [base_node_name("workers-2.1"), base_node_name("ip-10.eu"), base_node_name("n.")],
+            ["workers-2", "ip-10.eu", "n."]
+        );
+        assert_eq!([pool_name("workers-2"), pool_name("gpu"), pool_name("a-b-12")], ["workers", "gpu", "a-b"]);
     }
 }

@@ -1,6 +1,6 @@
 //! Terminal settings for text reports: colour and width.
 
-use super::page::COLUMNS;
+use super::page::DEFAULT_COLUMNS;
 
 /// The colour setting and width of a terminal. A `bool` converts to 80 columns with (`true`) or without (`false`)
 /// colour.
@@ -14,7 +14,7 @@ pub struct Look {
 
 impl From<bool> for Look {
     fn from(color: bool) -> Look {
-        Look { color, columns: COLUMNS }
+        Look { color, columns: DEFAULT_COLUMNS }
     }
 }
 
@@ -23,10 +23,10 @@ mod tests {
     use super::*;
     use crate::lab::{CATALOG, Progress, State};
     use crate::prove::checks::Finding;
-    use crate::report::{class_text, explain_text, findings_text, lab_text, sample};
+    use crate::report::{class_text, explain_text, findings_text, fixtures, lab_text};
 
     #[test]
-    fn every_page_keeps_to_its_window_and_uses_a_wide_one() {
+    fn text_reports_fit_and_fill_the_terminal_width() {
         let words =
             "what is so and why it matters, in more words than fit into one line of a window, however wide it is ";
         let finding = Finding { rule: "single-replica", message: words.repeat(2), help: words.to_owned() };
@@ -46,7 +46,7 @@ mod tests {
                 lab_text::hint((1, 3), words, look),
                 class_text::page(&[student(1), student(2)], look),
                 findings_text::render_within(std::slice::from_ref(&finding), columns),
-                explain_text::render(&sample::refuted(), &[], look),
+                explain_text::render(&fixtures::refuted(), &[], look),
             ];
             pages.extend(solved.iter().map(|(lab, _)| lab_text::begin(*lab, "lab-1", "plan.toml", look)));
             let widest = |page: &String| page.lines().map(|line| line.chars().count()).max().unwrap_or_default();

@@ -12,42 +12,42 @@ use crate::sim::outcome::Share;
 use crate::world::messages::fact::Loss;
 
 /// The maximum number of workloads, and of client groups, that are listed.
-const SHARES: usize = 5;
+const BREAKDOWN_ROWS_MAX: usize = 5;
 /// Width of the longest bar in the chart of loss causes, in columns.
-const LOSS_BAR: u64 = 14;
+const LOSS_BAR_COLUMNS: u64 = 14;
 
 /// Prints the REQUESTS section, or the LOST section if requests were lost or at risk.
-pub(super) fn section(page: &mut Page, outcome: &Outcome) {
+pub(super) fn print_section(page: &mut Page, outcome: &Outcome) {
     let requests = &outcome.requests;
     if requests.lost == 0 && requests.exposed_s <= 0.0 {
         page.heading(
             "REQUESTS",
             &format!("{} sent, none lost, never at risk of dropping requests", count(requests.sent)),
         );
-        others(page, outcome);
+        print_latency_and_unfinished(page, outcome);
         return;
     }
     let share = 100.0 * requests.lost as f64 / (requests.sent.max(1)) as f64;
     page.heading("LOST", &format!("{} of {} ({share:.4}%)", count(requests.lost), counted(requests.sent, "request")));
     let most = requests.by_cause.values().copied().max().unwrap_or_default().max(1);
     for (cause, lost) in largest_first(&requests.by_cause) {
-        let cells = (u128::from(lost) * u128::from(LOSS_BAR)).div_ceil(u128::from(most)) as usize;
+        let cells = (u128::from(lost) * u128::from(LOSS_BAR_COLUMNS)).div_ceil(u128::from(most)) as usize;
         let bar = "█".repeat(cells);
-        page.line(&format!("  {} {:>11}  {bar:<14}  {}", padded(cause, 15), count(lost), in_words(cause)));
+        page.line(&format!("  {} {:>11}  {bar:<14}  {}", padded(cause, 15), count(lost), describe_cause(cause)));
     }
     let (exposed, outage) = (length(requests.exposed_s), length(requests.longest_outage_s));
     let average = expected(requests.expected_lost);
     page.paragraph("  ", &format!("at risk for {exposed}; expected loss {average} requests; longest outage {outage}"));
-    shares(page, "by workload", &requests.by_app);
+    print_breakdown(page, "by workload", &requests.by_app);
     if requests.by_client.len() > 1 {
-        shares(page, "by client", &requests.by_client);
+        print_breakdown(page, "by client", &requests.by_client);
     }
-    others(page, outcome);
+    print_latency_and_unfinished(page, outcome);
 }
 
 /// Describes a cause of request loss. Returns an empty string for an unknown cause.
-fn in_words(cause: &str) -> &'static str {
-    Loss::ALL.into_iter().find(|loss| loss.name() == cause).map_or("", Loss::meaning)
+fn describe_cause(cause: &str) -> &'static str {
+    Loss::ALL.into_iter().find(|loss| loss.name() == cause).map_or("", Loss::description)
 }
 
 /// The causes that lost at least one request, sorted by the number lost, highest first.
@@ -59,11 +59,11 @@ fn largest_first(by_cause: &BTreeMap<String, u64>) -> Vec<(&str, u64)> {
 }
 
 /// Prints the workloads or client groups that lost requests or were at risk, those with the most losses first.
-fn shares(page: &mut Page, head: &str, shares: &BTreeMap<String, Share>) {
+fn print_breakdown(page: &mut Page, head: &str, shares: &BTreeMap<String, Share>) {
     let mut hit: Vec<(&String, &Share)> =
         shares.iter().filter(|(_, share)| share.lost > 0 || share.exposed_s > 0.0).collect();
     hit.cold_sort_by_key(|(name, share)| (Reverse(share.lost), (*name).clone()));
-    for (index, (name, share)) in hit.iter().take(SHARES).enumerate() {
+    for (index, (name, share)) in hit.iter().take(BREAKDOWN_ROWS_MAX).enumerate() {
         let before = if index == 0 { head } else { "" };
         let (lost, sent) = (count(share.lost), count(share.sent));
         page.line(&format!(
@@ -72,11 +72,11 @@ fn shares(page: &mut Page, head: &str, shares: &BTreeMap<String, Share>) {
             length(share.exposed_s)
         ));
     }
-    page.more("               ", hit.len().saturating_sub(SHARES), "");
+    page.and_more("               ", hit.len().saturating_sub(BREAKDOWN_ROWS_MAX), "");
 }
 
 /// Prints the latency percentiles and the number of cancelled and in-flight requests.
-fn others(page: &mut Page, outcome: &Outcome) {
+fn print_latency_and_unfinished(page: &mut Page, outcome: &Outcome) {
     let requests = &outcome.requests;
     let latency = requests.latency_s;
     if requests.ok > 0 {

@@ -67,13 +67,13 @@ pub mod text;
 pub mod timeline;
 
 #[cfg(feature = "cli")]
+mod api_clients;
+#[cfg(feature = "cli")]
 mod bars;
 #[cfg(feature = "cli")]
 mod canvas;
 #[cfg(feature = "cli")]
 mod caveats;
-#[cfg(feature = "cli")]
-mod clients;
 #[cfg(feature = "cli")]
 mod command;
 #[cfg(feature = "cli")]
@@ -86,6 +86,8 @@ mod compare_markdown;
 mod end_state;
 #[cfg(feature = "cli")]
 mod fault_marks;
+#[cfg(test)]
+mod fixtures;
 #[cfg(feature = "cli")]
 mod hints;
 #[cfg(feature = "cli")]
@@ -103,17 +105,15 @@ mod palette;
 #[cfg(feature = "cli")]
 mod panels;
 #[cfg(feature = "cli")]
-mod probed;
-#[cfg(feature = "cli")]
 mod reasons;
 #[cfg(feature = "cli")]
 mod risk_text;
 #[cfg(feature = "cli")]
 mod rows;
-#[cfg(test)]
-mod sample;
 #[cfg(feature = "cli")]
 mod series;
+#[cfg(feature = "cli")]
+mod synthetic_probes;
 #[cfg(feature = "cli")]
 mod versions;
 #[cfg(feature = "cli")]

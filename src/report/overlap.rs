@@ -3,10 +3,10 @@
 use crate::base::ColdSort;
 
 /// A time interval as (start, end) in seconds.
-type Stretch = (f64, f64);
+type Interval = (f64, f64);
 
 /// The visible parts of the phases, in time order. Where phases overlap, the one that started last hides the others.
-pub(super) fn uncovered<P: Copy>(phases: &[(Stretch, P)]) -> Vec<(Stretch, P)> {
+pub(super) fn visible_phases<P: Copy>(phases: &[(Interval, P)]) -> Vec<(Interval, P)> {
     let mut sorted = phases.to_vec();
     sorted.cold_sort_by(|((a, _), _), ((b, _), _)| a.total_cmp(b));
     let mut shown = Vec::new();
@@ -28,8 +28,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn of_phases_that_overlap_the_one_that_began_last_shows() {
+    fn later_phase_hides_the_earlier_one_where_they_overlap() {
         let phases = [((0.0, 10.0), "gate"), ((3.0, 7.0), "booting")];
-        assert_eq!(uncovered(&phases), [((0.0, 3.0), "gate"), ((3.0, 7.0), "booting"), ((7.0, 10.0), "gate")]);
+        assert_eq!(visible_phases(&phases), [((0.0, 3.0), "gate"), ((3.0, 7.0), "booting"), ((7.0, 10.0), "gate")]);
     }
 }

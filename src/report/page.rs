@@ -8,10 +8,10 @@ use super::look::Look;
 use super::safe::{broken, columns, escaped, wrapped};
 
 /// The default line width, used when the terminal's width is unknown.
-pub(super) const COLUMNS: usize = 80;
+pub(super) const DEFAULT_COLUMNS: usize = 80;
 
 /// Clamps a terminal's width: longer lines are hard to read, and tables do not fit in shorter ones.
-pub(super) fn window(columns: usize) -> usize {
+pub(super) fn clamp_width(columns: usize) -> usize {
     columns.clamp(60, 130)
 }
 
@@ -31,7 +31,7 @@ pub(super) enum Tone {
 }
 
 impl Tone {
-    fn ink(self) -> Ink {
+    fn ansi_style(self) -> Ink {
         match self {
             Tone::Good => AnsiColor::Green.on_default().bold(),
             Tone::Bad => AnsiColor::Red.on_default().bold(),
@@ -54,11 +54,11 @@ impl Page {
     /// Creates an empty page for a terminal with these settings.
     pub(super) fn new(look: impl Into<Look>) -> Page {
         let look = look.into();
-        Page::within(window(look.columns), look.color)
+        Page::with_width(clamp_width(look.columns), look.color)
     }
 
     /// Creates an empty page that is exactly `columns` wide.
-    pub(super) const fn within(columns: usize, color: bool) -> Page {
+    pub(super) const fn with_width(columns: usize, color: bool) -> Page {
         Page { text: String::new(), color, columns }
     }
 
@@ -71,7 +71,7 @@ impl Page {
     pub(super) fn heading(&mut self, head: &str, sum: &str) {
         self.text.push('\n');
         let gap = if sum.is_empty() { "" } else { "  " };
-        self.toned(Tone::Head, head, &format!("{gap}{sum}"));
+        self.styled_line(Tone::Head, head, &format!("{gap}{sum}"));
     }
 
     /// Appends a line, escaping control characters and wrapping it if necessary.
@@ -83,12 +83,12 @@ impl Page {
     }
 
     /// Appends a line in which `head` is coloured.
-    pub(super) fn toned(&mut self, tone: Tone, head: &str, rest: &str) {
+    pub(super) fn styled_line(&mut self, tone: Tone, head: &str, rest: &str) {
         let mut parts = broken(&format!("{head}{rest}"), self.columns).into_iter();
         let first = parts.next().unwrap_or_default();
         let end = escaped(head).len().min(first.len());
         let (head, rest) = first.split_at(if first.is_char_boundary(end) { end } else { first.len() });
-        let ink = tone.ink();
+        let ink = tone.ansi_style();
         let start = self.text.len();
         if self.color {
             self.text.push_str(&format!("{ink}{head}{ink:#}{rest}"));
@@ -113,17 +113,17 @@ impl Page {
     }
 
     /// Like [`Page::paragraph`], with `first` coloured.
-    pub(super) fn toned_paragraph(&mut self, tone: Tone, first: &str, text: &str) {
+    pub(super) fn styled_paragraph(&mut self, tone: Tone, first: &str, text: &str) {
         let margin = columns(first);
         let mut lines = wrapped(text, self.columns.saturating_sub(margin)).into_iter();
-        self.toned(tone, first, &lines.next().unwrap_or_default());
+        self.styled_line(tone, first, &lines.next().unwrap_or_default());
         lines.for_each(|line| self.line(&format!("{}{line}", " ".repeat(margin))));
     }
 
     /// Appends a note such as `and 12 more nodes` to a shortened list, unless `left_out` is zero.
-    pub(super) fn more(&mut self, margin: &str, left_out: usize, things: &str) {
+    pub(super) fn and_more(&mut self, margin: &str, left_out: usize, things: &str) {
         if left_out > 0 {
-            self.toned(Tone::Dim, &format!("{margin}and {left_out} more{things}"), "");
+            self.styled_line(Tone::Dim, &format!("{margin}and {left_out} more{things}"), "");
         }
     }
 
@@ -136,7 +136,7 @@ impl Page {
     }
 
     /// Appends an empty line.
-    pub(super) fn gap(&mut self) {
+    pub(super) fn blank_line(&mut self) {
         self.text.push('\n');
     }
 

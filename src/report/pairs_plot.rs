@@ -1,13 +1,13 @@
 //! The median difference of each variant from the top-ranked variant on the same seeds, with its confidence interval.
 
 pub use super::canvas::DrawError;
-use super::canvas::{Canvas, Side};
+use super::canvas::{Align, Canvas};
 use super::compare_content::confidence;
 use super::compare_plot::{title, wrapped};
 use super::figures::{counted, short_length};
 use super::legend::{self, Item, Swatch};
-use super::palette::{BLUE, GRID, GROUND, RULE, SOFT, TEXT, VERMILLION};
-use super::panels::{LABEL, NOTE};
+use super::palette::{AXIS_LINE, BLUE, GRID, MUTED, PANEL_FILL, TEXT, VERMILLION};
+use super::panels::{LABEL_SIZE, NOTE_FONT};
 use crate::prove::compare::{Comparison, Pair};
 
 // Sizes and positions are in pixels.
@@ -44,7 +44,7 @@ struct Panel {
 
 fn chart(found: &Comparison) -> Canvas {
     let name = |(row, rank): (&crate::prove::compare::Row, usize)| {
-        wrapped(&format!("#{rank} {}", row.label), NAME_WIDTH, LABEL)
+        wrapped(&format!("#{rank} {}", row.label), NAME_WIDTH, LABEL_SIZE)
     };
     let names: Vec<Vec<String>> = found.rows.iter().zip(1..).skip(1).map(name).collect();
     let row_height = (names.iter().map(Vec::len).max().unwrap_or(1) as i32 + 1) * LINE_HEIGHT + 6;
@@ -66,10 +66,10 @@ fn chart(found: &Comparison) -> Canvas {
     for ((pair, lines), row) in found.pairs.iter().zip(&names).zip(0..) {
         let mut at = (PANELS[0].0 - 14, TOP + row * row_height + (row_height - lines.len() as i32 * LINE_HEIGHT) / 2);
         for line in lines {
-            canvas.text(at, line, LABEL, TEXT, Side::End);
+            canvas.text(at, line, LABEL_SIZE, TEXT, Align::End);
             at.1 += LINE_HEIGHT;
         }
-        canvas.text(at, &format!("worse on {} of {seeds}", pair.only.1), NOTE, SOFT, Side::End);
+        canvas.text(at, &format!("worse on {} of {seeds}", pair.only.1), NOTE_FONT, MUTED, Align::End);
     }
     canvas
 }
@@ -86,14 +86,14 @@ impl Panel {
     fn draw(&self, canvas: &mut Canvas, pairs: &[Pair], row_height: i32) {
         let ((left, right), range, bottom) = (self.edges, self.range(pairs), TOP + row_height * pairs.len() as i32);
         let x = |seconds: f64| left + ((seconds / range + 1.0) / 2.0 * f64::from(right - left)).round() as i32;
-        canvas.fill(left, TOP, right - left, bottom - TOP, GROUND);
+        canvas.fill(left, TOP, right - left, bottom - TOP, PANEL_FILL);
         for share in [-1.0, -0.5, 0.0, 0.5, 1.0] {
             let at = x(range * share);
-            canvas.line((at, TOP), (at, bottom), if share == 0.0 { RULE } else { GRID });
+            canvas.line((at, TOP), (at, bottom), if share == 0.0 { AXIS_LINE } else { GRID });
             let tick = format!("{}{}", if share < 0.0 { "-" } else { "" }, short_length((range * share).abs()));
-            canvas.text((at, bottom + 16), &tick, NOTE, SOFT, Side::Middle);
+            canvas.text((at, bottom + 16), &tick, NOTE_FONT, MUTED, Align::Middle);
         }
-        canvas.bold((left, TOP - 16), self.title, LABEL, TEXT, Side::Start);
+        canvas.bold((left, TOP - 16), self.title, LABEL_SIZE, TEXT, Align::Start);
         for (pair, row) in pairs.iter().zip(0..) {
             let y = TOP + row * row_height + row_height / 2;
             match (self.interval)(pair) {
@@ -101,7 +101,7 @@ impl Panel {
                     let ink = if pair.only.1 > 0 { VERMILLION } else { BLUE };
                     canvas.fill(x(low), y - 3, (x(high) - x(low)).max(4), 6, ink);
                 }
-                None => canvas.text((x(0.0) + 8, y), "too few runs to compare", NOTE, SOFT, Side::Start),
+                None => canvas.text((x(0.0) + 8, y), "too few runs to compare", NOTE_FONT, MUTED, Align::Start),
             }
         }
     }

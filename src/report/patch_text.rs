@@ -6,8 +6,8 @@ use super::figures::{count, counted};
 use super::look::Look;
 use super::page::{Page, Tone};
 use super::safe::columns;
-use crate::base::words::first_of;
-use crate::config::escape::shell_word;
+use crate::base::words::abbreviated_list;
+use crate::config::escape::shell_quote;
 use crate::prove::patch::{Patch, Trial, Verified};
 use crate::sim::outcome::Verdict;
 
@@ -64,9 +64,9 @@ pub fn headline(delivery: &Delivery<'_>, complete: Verdict, look: Look) -> Strin
         return String::new();
     }
     let mut page = Page::new(look);
-    let (tone, word) = label(verdict);
+    let (tone, word) = verdict_label(verdict);
     let manual = counted(delivery.patch.manual.len() as u64, "change");
-    page.toned(tone, word, &format!(" with the patch alone: {manual} must be made by hand (see PATCH)"));
+    page.styled_line(tone, word, &format!(" with the patch alone: {manual} must be made by hand (see PATCH)"));
     page.finish()
 }
 
@@ -81,40 +81,43 @@ pub fn render(delivery: &Delivery<'_>, look: Look) -> String {
         None => format!("{share} can be written as a patch, with --patch DIR"),
     };
     page.heading("PATCH", &sum);
-    verified.iter().for_each(|verified| verdicts(&mut page, patch, verified));
+    verified.iter().for_each(|verified| print_verdicts(&mut page, patch, verified));
     if !patch.manual.is_empty() {
-        page.gap();
+        page.blank_line();
         page.line("  Left to do by hand:");
     }
     patch.manual.iter().take(MANUAL_MAX).for_each(|change| page.paragraph("  - ", &change.instruction));
-    page.more("  ", patch.manual.len().saturating_sub(MANUAL_MAX), " (see --output json)");
+    page.and_more("  ", patch.manual.len().saturating_sub(MANUAL_MAX), " (see --output json)");
     if delivery.folder.is_some() {
-        instructions(&mut page, delivery);
+        print_instructions(&mut page, delivery);
     }
     page.finish()
 }
 
-fn verdicts(page: &mut Page, patch: &Patch, verified: &Verified) {
+fn print_verdicts(page: &mut Page, patch: &Patch, verified: &Verified) {
     let alone = if patch.manual.is_empty() { "with the patched manifests" } else { "with the patch alone" };
-    trial(page, &verified.patch_only, alone);
+    print_trial(page, &verified.patch_only, alone);
     let summary = |trial: &Trial| (trial.verdict, trial.affected.clone());
     if let Some(complete) = verified.with_manual.as_ref().filter(|it| summary(it) != summary(&verified.patch_only)) {
-        trial(page, complete, "once the changes by hand are made too");
+        print_trial(page, complete, "once the changes by hand are made too");
     }
 }
 
-fn instructions(page: &mut Page, Delivery { patch, apply, .. }: &Delivery<'_>) {
+fn print_instructions(page: &mut Page, Delivery { patch, apply, .. }: &Delivery<'_>) {
     if !patch.notes.is_empty() {
-        page.gap();
+        page.blank_line();
         page.line("  Check before you merge:");
     }
     for note in &patch.notes {
-        page.paragraph("  - ", &format!("{}: {}", first_of(&note.objects, NAMES_MAX, "more object"), note.message));
+        page.paragraph(
+            "  - ",
+            &format!("{}: {}", abbreviated_list(&note.objects, NAMES_MAX, "more object"), note.message),
+        );
     }
     for procedure in apply {
-        page.gap();
+        page.blank_line();
         page.paragraph("  ", &procedure.purpose);
-        procedure.commands.iter().for_each(|words| page.verbatim(&command(words, page.columns())));
+        procedure.commands.iter().for_each(|words| page.verbatim(&wrap_command(words, page.columns())));
     }
     if !patch.restarts.is_empty() {
         let whose = match &patch.restarts[..] {
@@ -125,15 +128,15 @@ fn instructions(page: &mut Page, Delivery { patch, apply, .. }: &Delivery<'_>) {
             "applying the patch restarts the pods of {whose}. The old pods are not protected yet and can drop requests \
              as they stop. Apply it when traffic is low, and let the rollout finish before you upgrade."
         );
-        page.gap();
+        page.blank_line();
         page.paragraph("  Warning: ", &warning);
     }
 }
 
 /// A command for a POSIX shell, continued with backslashes to fit into `width` columns. Words are never split.
-fn command(words: &[String], width: usize) -> Vec<String> {
+fn wrap_command(words: &[String], width: usize) -> Vec<String> {
     let mut lines = vec!["   ".to_owned()];
-    for word in words.iter().map(|word| shell_word(word)) {
+    for word in words.iter().map(|word| shell_quote(word)) {
         let Some(line) = lines.last_mut() else { continue };
         if columns(line) + columns(&word) + "  \\".len() <= width {
             *line += &format!(" {word}");
@@ -145,7 +148,7 @@ fn command(words: &[String], width: usize) -> Vec<String> {
     lines
 }
 
-const fn label(verdict: Verdict) -> (Tone, &'static str) {
+const fn verdict_label(verdict: Verdict) -> (Tone, &'static str) {
     match verdict {
         Verdict::Holds => (Tone::Good, "✓ HOLDS"),
         Verdict::Refuted => (Tone::Bad, "✗ REFUTED"),
@@ -153,14 +156,17 @@ const fn label(verdict: Verdict) -> (Tone, &'static str) {
     }
 }
 
-fn trial(page: &mut Page, trial: &Trial, condition: &str) {
-    let (tone, word) = label(trial.verdict);
+fn print_trial(page: &mut Page, trial: &Trial, condition: &str) {
+    let (tone, word) = verdict_label(trial.verdict);
     let seeds = format!("{} of {} failed", count(trial.figures.failing), counted(trial.figures.seeds, "seed"));
-    page.toned(tone, &format!("  {word}"), &format!(" {condition}: {seeds}"));
+    page.styled_line(tone, &format!("  {word}"), &format!(" {condition}: {seeds}"));
     if !trial.affected.is_empty() {
         page.paragraph(
             "    ",
-            &format!("still at risk of dropping requests: {}", first_of(&trial.affected, NAMES_MAX, "more workload")),
+            &format!(
+                "still at risk of dropping requests: {}",
+                abbreviated_list(&trial.affected, NAMES_MAX, "more workload")
+            ),
         );
     } else if let Some(objection) = trial.caveats.objection().filter(|_| trial.figures.failing == 0) {
         page.paragraph("    ", &objection);

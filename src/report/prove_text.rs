@@ -2,7 +2,7 @@
 
 use super::figures::{count, counted, instant, length, timed};
 use super::finding_list::{self, Listing};
-use super::page::{COLUMNS, Page, Tone, window};
+use super::page::{DEFAULT_COLUMNS, Page, Tone, clamp_width};
 use super::text::Style;
 use super::{caveats, command, findings_text, risk_text};
 use crate::prove::Proof;
@@ -13,48 +13,48 @@ use crate::prove::shortcuts::Shortcuts;
 use crate::sim::outcome::Verdict;
 
 /// The maximum number of fault kinds that are listed for each stage of the search.
-const KINDS: usize = 6;
+const FAULT_KINDS_MAX: usize = 6;
 /// The number of lines that are printed from the end of the counterexample's transcript.
-const TRANSCRIPT: usize = 10;
+const TRANSCRIPT_LINES: usize = 10;
 
 /// Renders the proof in lines of at most 80 columns. Every line ends with a newline.
 pub fn render(proof: &Proof, style: &Style) -> String {
-    render_within(proof, style, COLUMNS)
+    render_within(proof, style, DEFAULT_COLUMNS)
 }
 
 /// [`render`] for a terminal that is `columns` wide.
 pub fn render_within(proof: &Proof, style: &Style, columns: usize) -> String {
-    let mut page = Page::within(window(columns), style.color);
-    verdict(&mut page, proof);
+    let mut page = Page::with_width(clamp_width(columns), style.color);
+    print_verdict(&mut page, proof);
     if !proof.findings.is_empty() {
-        page.gap();
+        page.blank_line();
         let listing = Listing { counts_requests: false, is_complete: false };
-        finding_list::section(&mut page, &proof.findings.iter().collect::<Vec<_>>(), listing);
+        finding_list::print_section(&mut page, &proof.findings.iter().collect::<Vec<_>>(), listing);
     }
-    risk_text::flaws(&mut page, proof);
-    risk_text::residual_risks(&mut page, proof);
+    risk_text::print_flaws(&mut page, proof);
+    risk_text::print_residual_risks(&mut page, proof);
     if let Some(found) = &proof.counterexample {
-        why(&mut page, found);
+        print_failure_cause(&mut page, found);
     }
     page.heading("NEXT", "");
-    next(proof).iter().for_each(|next| page.paragraph("  → ", next));
+    next_steps(proof).iter().for_each(|next| page.paragraph("  → ", next));
     if let Some(found) = &proof.counterexample {
-        smaller(&mut page, found);
+        print_counterexample(&mut page, found);
     }
-    checks(&mut page, proof);
-    search(&mut page, proof);
-    weighed(&mut page, proof);
-    objectives(&mut page, proof);
-    quiet_day(&mut page, proof);
+    print_static_checks(&mut page, proof);
+    print_search(&mut page, proof);
+    print_failure_probability(&mut page, proof);
+    print_objectives(&mut page, proof);
+    print_control_runs(&mut page, proof);
     if !style.command.is_empty() {
-        page.gap();
-        page.verbatim(&command::lines("reproduce:", &style.command));
+        page.blank_line();
+        page.verbatim(&command::quoted_lines("reproduce:", &style.command));
     }
     page.finish()
 }
 
 /// The next steps: the proof's own tested fixes if it has any, or else general advice for its verdict.
-fn next(proof: &Proof) -> Vec<String> {
+fn next_steps(proof: &Proof) -> Vec<String> {
     if !proof.next.is_empty() {
         return proof.next.clone();
     }
@@ -86,26 +86,26 @@ fn next(proof: &Proof) -> Vec<String> {
     vec![next.to_owned()]
 }
 
-fn verdict(page: &mut Page, proof: &Proof) {
+fn print_verdict(page: &mut Page, proof: &Proof) {
     let (tone, head) = match proof.verdict {
         Verdict::Holds => (Tone::Good, "✓ HOLDS: "),
         Verdict::Refuted => (Tone::Bad, "✗ REFUTED: "),
         Verdict::Undecided => (Tone::Doubt, "? UNDECIDED: "),
     };
-    page.toned(tone, head, &format!("{}, {}", proof.scenario.name, proof.strategy));
+    page.styled_line(tone, head, &format!("{}, {}", proof.scenario.name, proof.strategy));
     // The summary is redundant for other verdicts: the lines per fault count and the list of avoidable harm explain
     // those verdicts.
     if proof.verdict == Verdict::Undecided || proof.levels.is_empty() {
         page.paragraph("  ", &proof.finding);
     }
-    risk_text::levels(page, proof);
+    risk_text::print_levels(page, proof);
     for missing in &proof.undecided {
         page.paragraph("  - ", missing);
     }
-    caveats::section(page, &proof.caveats, &proof.existing_problems, proof.verdict);
+    caveats::print_section(page, &proof.caveats, &proof.existing_problems, proof.verdict);
 }
 
-fn scope(proof: &Proof) -> String {
+fn scope_text(proof: &Proof) -> String {
     let scope = &proof.scope;
     let laws = match &scope.laws {
         Some(laws) => format!("invariants: {}", laws.join(", ")),
@@ -125,7 +125,7 @@ fn scope(proof: &Proof) -> String {
     )
 }
 
-fn why(page: &mut Page, found: &Counterexample) {
+fn print_failure_cause(page: &mut Page, found: &Counterexample) {
     let own = &found.plans_own;
     page.heading("WHY", &format!("failure in the original scenario, seed {}", own.seed));
     page.paragraph("  ", &own.message);
@@ -137,7 +137,7 @@ fn why(page: &mut Page, found: &Counterexample) {
     }
 }
 
-fn smaller(page: &mut Page, found: &Counterexample) {
+fn print_counterexample(page: &mut Page, found: &Counterexample) {
     let how = if found.tries == 0 { "not minimized" } else { "minimized scenario" };
     page.heading("COUNTEREXAMPLE", &format!("{how}: violates {} at {}", found.law, instant(found.at_s)));
     match found.shrunk.len() {
@@ -146,38 +146,38 @@ fn smaller(page: &mut Page, found: &Counterexample) {
         _ => page.paragraph("  reduced: ", &found.shrunk.join("; ")),
     }
     page.paragraph("  violation: ", &found.message);
-    page.gap();
-    let from = found.transcript.len().saturating_sub(TRANSCRIPT);
+    page.blank_line();
+    let from = found.transcript.len().saturating_sub(TRANSCRIPT_LINES);
     for line in &found.transcript[from..] {
         page.line(&format!("  {}", timed(line)));
     }
 }
 
-fn checks(page: &mut Page, proof: &Proof) {
+fn print_static_checks(page: &mut Page, proof: &Proof) {
     if proof.checks.is_empty() {
         return;
     }
     page.heading("CHECKS", "static checks of the scenario; they do not affect the verdict");
-    findings_text::lines(page, &proof.checks);
+    findings_text::print_findings(page, &proof.checks);
 }
 
-fn search(page: &mut Page, proof: &Proof) {
+fn print_search(page: &mut Page, proof: &Proof) {
     page.heading("SEARCH", "");
-    page.paragraph("  scope: ", &scope(proof));
+    page.paragraph("  scope: ", &scope_text(proof));
     for stage in &proof.stages {
-        let faults = risk_text::faults(stage.faults);
-        page.paragraph(&format!("  {faults:<9} "), &told(stage, proof));
+        let faults = risk_text::fault_count_label(stage.faults);
+        page.paragraph(&format!("  {faults:<9} "), &stage_summary(stage, proof));
         let tally = &stage.tally;
-        for (kinds, counts) in tally.by_kind.iter().filter(|(_, counts)| counts.refuted > 0).take(KINDS) {
+        for (kinds, counts) in tally.by_kind.iter().filter(|(_, counts)| counts.refuted > 0).take(FAULT_KINDS_MAX) {
             let of = format!("{} of {} runs with {kinds} failed", count(counts.refuted), count(counts.runs));
             page.paragraph("            - ", &of);
         }
-        let left = tally.by_kind.values().filter(|counts| counts.refuted > 0).count().saturating_sub(KINDS);
-        page.more("            ", left, " fault kinds with failing runs");
+        let left = tally.by_kind.values().filter(|counts| counts.refuted > 0).count().saturating_sub(FAULT_KINDS_MAX);
+        page.and_more("            ", left, " fault kinds with failing runs");
     }
 }
 
-fn told(stage: &Stage, proof: &Proof) -> String {
+fn stage_summary(stage: &Stage, proof: &Proof) -> String {
     let tally = &stage.tally;
     let refuted = match tally.refuted {
         0 => "none failed".to_owned(),
@@ -226,15 +226,18 @@ fn told(stage: &Stage, proof: &Proof) -> String {
                     )
                 }
             };
-            format!("{moments} x {aimed} = {before} injection points{every}; {run}; {refuted}{}", sample(proof))
+            format!(
+                "{moments} x {aimed} = {before} injection points{every}; {run}; {refuted}{}",
+                cross_check_summary(proof)
+            )
         }
-        (Method::Enumerated, Some(firsts)) => pairs_told(stage, proof, firsts, &refuted),
+        (Method::Enumerated, Some(firsts)) => fault_pairs_summary(stage, proof, firsts, &refuted),
     }
 }
 
 /// Describes how the random cross-check compares with the search's shortcuts: stopping at recovery and skipping
 /// equivalent faults.
-fn sample(proof: &Proof) -> String {
+fn cross_check_summary(proof: &Proof) -> String {
     let found = Shortcuts::of(&proof.batches);
     let mut told = match (found.both_ways, found.refuted_to_the_end, found.refuted_until_over) {
         (0, ..) => String::new(),
@@ -257,7 +260,7 @@ fn sample(proof: &Proof) -> String {
 }
 
 /// Summarizes the search over pairs of faults, which covered `firsts` choices of the first fault.
-fn pairs_told(stage: &Stage, proof: &Proof, firsts: u64, refuted: &str) -> String {
+fn fault_pairs_summary(stage: &Stage, proof: &Proof, firsts: u64, refuted: &str) -> String {
     let tally = &stage.tally;
     let before = count(stage.placements_before.unwrap_or_default());
     let all = count(stage.moments.unwrap_or_default() * stage.aimed);
@@ -285,7 +288,7 @@ fn pairs_told(stage: &Stage, proof: &Proof, firsts: u64, refuted: &str) -> Strin
 }
 
 /// Prints the probability that an upgrade fails, by number of faults.
-fn weighed(page: &mut Page, proof: &Proof) {
+fn print_failure_probability(page: &mut Page, proof: &Proof) {
     let Some(weighed) = &proof.weighed else { return };
     let percent = |share: f64| format!("{:.3}%", share * 100.0);
     let between = |[low, high]: [f64; 2]| format!("{} to {}", percent(low), percent(high));
@@ -294,32 +297,32 @@ fn weighed(page: &mut Page, proof: &Proof) {
     let rate = format!("{rate} faults per hour over {hours:.2} h, at random times, all kinds equally likely");
     page.paragraph("  ", &format!("assuming {rate}; {confidence}% confidence for all values together:"));
     for part in &weighed.parts {
-        let faults = risk_text::faults(part.faults);
+        let faults = risk_text::fault_count_label(part.faults);
         page.line(&format!("  {faults:<9} {:>9} of runs, of which {} fail", percent(part.chance), between(part.fails)));
     }
     page.line(&format!("  more      {:>9} of runs, assumed to fail", percent(weighed.more)));
 }
 
-fn objectives(page: &mut Page, proof: &Proof) {
+fn print_objectives(page: &mut Page, proof: &Proof) {
     page.heading("OBJECTIVES", "");
     for held in &proof.objectives {
-        let faults = risk_text::faults(held.faults);
+        let faults = risk_text::fault_count_label(held.faults);
         let own = if held.own { "" } else { " (default objective for runs with faults)" };
         page.paragraph(&format!("  {faults:<9} "), &format!("{}{own}", held.says.join("; ")));
     }
 }
 
 /// Prints the time at risk that each fault causes without an upgrade and during the upgrade.
-fn quiet_day(page: &mut Page, proof: &Proof) {
+fn print_control_runs(page: &mut Page, proof: &Proof) {
     if proof.quiet_day.is_empty() {
         return;
     }
     page.heading("CONTROL RUNS", "longest time at risk of dropping requests, by fault");
-    page.toned(Tone::Dim, &format!("  {:<32} {:>13} {:>13}", "fault", "no upgrade", "with upgrade"), "");
-    let shown = proof.quiet_day.len().min(KINDS);
+    page.styled_line(Tone::Dim, &format!("  {:<32} {:>13} {:>13}", "fault", "no upgrade", "with upgrade"), "");
+    let shown = proof.quiet_day.len().min(FAULT_KINDS_MAX);
     for day in &proof.quiet_day[..shown] {
         let at_rest = if day.lasts { "no recovery".to_owned() } else { length(day.exposed_s) };
         page.line(&format!("  {:<32} {at_rest:>13} {:>13}", day.faults, length(day.in_upgrade_s)));
     }
-    page.more("  ", proof.quiet_day.len() - shown, " fault kinds");
+    page.and_more("  ", proof.quiet_day.len() - shown, " fault kinds");
 }

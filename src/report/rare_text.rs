@@ -8,7 +8,7 @@ use crate::sim::outcome::Verdict;
 
 /// Renders an estimate without describing its method.
 pub fn render(found: &RareFound, look: impl Into<Look>) -> String {
-    page(found, "", look).finish()
+    estimate_page(found, "", look).finish()
 }
 
 /// Renders an estimate and describes its method.
@@ -27,12 +27,12 @@ pub fn render_estimate(estimate: &RareEstimate, look: impl Into<Look>) -> String
              with new random times for rate-based faults. The confidence interval is approximate.",
         ),
     };
-    let mut page = page(found, &levels, look);
+    let mut page = estimate_page(found, &levels, look);
     page.paragraph("  ", method);
     page.finish()
 }
 
-fn page(found: &RareFound, levels: &str, look: impl Into<Look>) -> Page {
+fn estimate_page(found: &RareFound, levels: &str, look: impl Into<Look>) -> Page {
     let mut page = Page::new(look);
     let [low, high] = found.interval;
     let percent = found.confidence * 100.0;
@@ -43,12 +43,12 @@ fn page(found: &RareFound, levels: &str, look: impl Into<Look>) -> Page {
         }
     };
     match (found.bound, found.verdict) {
-        (None, Verdict::Undecided) => page.toned(Tone::Doubt, "? UPPER BOUND ONLY: ", &figure),
-        (None, Verdict::Holds | Verdict::Refuted) => page.toned(Tone::Good, "", &figure),
-        (Some(bound), Verdict::Holds) => page.toned(Tone::Good, &format!("✓ BELOW {bound}: "), &figure),
-        (Some(bound), Verdict::Refuted) => page.toned(Tone::Bad, &format!("✗ ABOVE {bound}: "), &figure),
+        (None, Verdict::Undecided) => page.styled_line(Tone::Doubt, "? UPPER BOUND ONLY: ", &figure),
+        (None, Verdict::Holds | Verdict::Refuted) => page.styled_line(Tone::Good, "", &figure),
+        (Some(bound), Verdict::Holds) => page.styled_line(Tone::Good, &format!("✓ BELOW {bound}: "), &figure),
+        (Some(bound), Verdict::Refuted) => page.styled_line(Tone::Bad, &format!("✗ ABOVE {bound}: "), &figure),
         (Some(bound), Verdict::Undecided) => {
-            page.toned(Tone::Doubt, &format!("? UNDECIDED for bound {bound}: "), &figure)
+            page.styled_line(Tone::Doubt, &format!("? UNDECIDED for bound {bound}: "), &figure)
         }
     }
     page.paragraph("  event: ", &found.of);

@@ -11,22 +11,22 @@ use crate::sim::outcome::Verdict;
 /// The most flaws (avoidable harm from faults) that are described in full. The other flaws get one line each.
 const FLAWS_DESCRIBED: usize = 4;
 /// The most entries in each of the lists of avoidable harm (flaws) and unavoidable harm (residual risks).
-const LISTED: usize = 12;
+const LISTED_MAX: usize = 12;
 /// The most fault kinds that are named for one flaw (avoidable harm from a fault).
 const KINDS_NAMED: usize = 4;
 /// Probabilities from this value up are printed as percentages, and lower ones as `1 in N`.
-const COMMON: f64 = 0.01;
+const PERCENTAGE_MIN: f64 = 0.01;
 
 /// The label of the paragraph that gives a workload's file and line.
 pub(super) const LOCATION: &str = "file";
 
 /// A number of faults as a label.
-pub(super) fn faults(number: u32) -> String {
+pub(super) fn fault_count_label(number: u32) -> String {
     if number == 0 { "no fault".to_owned() } else { counted(u64::from(number), "fault") }
 }
 
 /// The summary of the result for one number of faults, with its number of runs.
-pub(super) fn answer(level: &Level) -> String {
+pub(super) fn level_summary(level: &Level) -> String {
     match level.verdict {
         Some(_) => format!("{} ({})", level.summary, counted(level.runs, "run")),
         None => level.summary.clone(),
@@ -34,7 +34,7 @@ pub(super) fn answer(level: &Level) -> String {
 }
 
 /// One line for each number of faults, and a note if not all injection points were simulated.
-pub(super) fn levels(page: &mut Page, proof: &Proof) {
+pub(super) fn print_levels(page: &mut Page, proof: &Proof) {
     for level in &proof.levels {
         let (tone, sign) = match level.verdict {
             Some(Verdict::Holds) => (Tone::Good, '✓'),
@@ -42,13 +42,13 @@ pub(super) fn levels(page: &mut Page, proof: &Proof) {
             Some(Verdict::Undecided) => (Tone::Doubt, '?'),
             None => (Tone::Dim, '-'),
         };
-        page.toned(tone, &format!("  {sign} {:<9} ", faults(level.faults)), &answer(level));
+        page.styled_line(tone, &format!("  {sign} {:<9} ", fault_count_label(level.faults)), &level_summary(level));
     }
-    reduction(proof).iter().for_each(|note| page.paragraph("  ", note));
+    reduction_note(proof).iter().for_each(|note| page.paragraph("  ", note));
 }
 
 /// A note that says how many of the possible fault injections were simulated. `None` if no injection was skipped.
-pub(super) fn reduction(proof: &Proof) -> Option<String> {
+pub(super) fn reduction_note(proof: &Proof) -> Option<String> {
     let first = proof.levels.iter().find(|level| level.reduced)?;
     let stage = proof.stages.iter().find(|stage| stage.faults == first.faults)?;
     let (runs, all) = (count(stage.tally.runs), count(stage.placements_before.unwrap_or_default()));
@@ -62,38 +62,38 @@ pub(super) fn reduction(proof: &Proof) -> Option<String> {
     })
 }
 
-pub(super) fn flaws(page: &mut Page, proof: &Proof) {
+pub(super) fn print_flaws(page: &mut Page, proof: &Proof) {
     let flaws = &proof.risks.flaws;
     if flaws.is_empty() {
         return;
     }
     page.heading("FLAWS", "harm that the plan can avoid");
-    for (index, flaw) in flaws.iter().take(LISTED).enumerate() {
-        page.toned(Tone::Bad, "  ✗ ", &flaw.title);
+    for (index, flaw) in flaws.iter().take(LISTED_MAX).enumerate() {
+        page.styled_line(Tone::Bad, "  ✗ ", &flaw.title);
         for (label, text) in details(flaw).iter().filter(|_| index < FLAWS_DESCRIBED) {
             page.paragraph(&format!("    {:<8}", format!("{label}:")), text);
         }
     }
-    page.more("  ", flaws.len().saturating_sub(LISTED), " in the JSON result");
+    page.and_more("  ", flaws.len().saturating_sub(LISTED_MAX), " in the JSON result");
     if proof.risks.residual_risks.is_empty() {
-        assumption(proof).iter().for_each(|text| page.paragraph("  ", text));
+        failure_rate_note(proof).iter().for_each(|text| page.paragraph("  ", text));
     }
 }
 
-pub(super) fn residual_risks(page: &mut Page, proof: &Proof) {
+pub(super) fn print_residual_risks(page: &mut Page, proof: &Proof) {
     let risks = &proof.risks.residual_risks;
     if risks.is_empty() {
         return;
     }
     let effect = if proof.caveats.strict { "--strict rejects them" } else { "they do not refute the plan" };
     page.heading("RESIDUAL RISKS", &format!("harm that the plan does not cause; {effect}"));
-    for risk in risks.iter().take(LISTED) {
-        page.toned(Tone::Doubt, "  ! ", &risk.title);
+    for risk in risks.iter().take(LISTED_MAX) {
+        page.styled_line(Tone::Doubt, "  ! ", &risk.title);
         page.paragraph("    worst:  ", &impact(risk));
-        exposure(risk).iter().for_each(|text| page.paragraph("    window: ", text));
+        window_text(risk).iter().for_each(|text| page.paragraph("    window: ", text));
     }
-    page.more("  ", risks.len().saturating_sub(LISTED), " in the JSON result");
-    page.gap();
+    page.and_more("  ", risks.len().saturating_sub(LISTED_MAX), " in the JSON result");
+    page.blank_line();
     let mut reasons: Vec<&str> = Vec::new();
     for reason in risks.iter().map(|risk| risk.explanation.as_str()) {
         if !reasons.contains(&reason) {
@@ -101,7 +101,7 @@ pub(super) fn residual_risks(page: &mut Page, proof: &Proof) {
         }
     }
     page.paragraph("  ", &reasons.join(" "));
-    assumption(proof).iter().for_each(|text| page.paragraph("  ", text));
+    failure_rate_note(proof).iter().for_each(|text| page.paragraph("  ", text));
 }
 
 /// The labelled paragraphs that describe a flaw (avoidable harm from a fault).
@@ -114,13 +114,13 @@ pub(super) fn details(flaw: &Risk) -> Vec<(&'static str, String)> {
         ("why", flaw.explanation.clone()),
         ("faults", kinds),
         ("worst", impact(flaw)),
-        ("window", exposure(flaw).unwrap_or_default()),
-        ("fix", flaw.fix.as_ref().map(fix).unwrap_or_default()),
+        ("window", window_text(flaw).unwrap_or_default()),
+        ("fix", flaw.fix.as_ref().map(fix_text).unwrap_or_default()),
     ];
     all.into_iter().filter(|(_, text)| !text.is_empty()).collect()
 }
 
-fn fix(fix: &Fix) -> String {
+fn fix_text(fix: &Fix) -> String {
     format!("{} ({})", fix.description, if fix.tested { "tested" } else { "not confirmed" })
 }
 
@@ -145,7 +145,7 @@ pub(super) fn impact(risk: &Risk) -> String {
 }
 
 /// Describes for how long the upgrade is vulnerable to this risk, and the chance per upgrade, if those were measured.
-pub(super) fn exposure(risk: &Risk) -> Option<String> {
+pub(super) fn window_text(risk: &Risk) -> Option<String> {
     let Trigger { kind, window, .. } = risk.by_fault.first()?;
     let window = window.as_ref()?;
     let seconds = match (window.hits, risk.window_s) {
@@ -167,7 +167,7 @@ pub(super) fn chance(found: Chance) -> String {
 
 /// A probability as `1 in 2,300` or `12%`, with two significant digits.
 pub(super) fn odds(probability: f64) -> String {
-    if probability >= COMMON || probability <= 0.0 {
+    if probability >= PERCENTAGE_MIN || probability <= 0.0 {
         let decimals = usize::from(probability > 0.0 && probability < 0.0995);
         return format!("{:.decimals$}%", probability * 100.0);
     }
@@ -177,7 +177,7 @@ pub(super) fn odds(probability: f64) -> String {
 }
 
 /// The failure rate in words.
-pub(super) fn rate(rate: FailureRate) -> String {
+pub(super) fn describe_rate(rate: FailureRate) -> String {
     const DAY_S: f64 = 86_400.0;
     match rate {
         FailureRate::MtbfS(mtbf) => {
@@ -190,12 +190,12 @@ pub(super) fn rate(rate: FailureRate) -> String {
 
 /// A note that defines the reported vulnerable times and gives the failure rate behind the chances. `None` if no chance
 /// was measured.
-pub(super) fn assumption(proof: &Proof) -> Option<String> {
+pub(super) fn failure_rate_note(proof: &Proof) -> Option<String> {
     proof.risks.flaw_total.or(proof.risks.residual_total)?;
     Some(format!(
         "A window is the time in which a fault has this effect, summed over its targets. Chances assume that {}, and \
          have {}% confidence intervals.",
-        rate(proof.risks.failure_rate),
+        describe_rate(proof.risks.failure_rate),
         proof.scope.confidence * 100.0
     ))
 }

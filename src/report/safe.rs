@@ -128,19 +128,19 @@ pub fn wrapped(text: &str, room: usize) -> Vec<String> {
 }
 
 /// The extra indentation of continuation lines, in columns.
-const HANGING: usize = 4;
+const HANGING_INDENT: usize = 4;
 
 /// Escapes one line and preserves its spacing. If it is wider than `room` columns, wraps it with a hanging indent of
-/// `HANGING` columns.
+/// `HANGING_INDENT` columns.
 pub fn broken(text: &str, room: usize) -> Vec<String> {
     let safe = escaped(text);
     let (safe, words) = (safe.trim_end_matches(' '), safe.trim_matches(' '));
     // Indentation takes at most half of the line.
     let margin = (safe.len() - words.len()).min(room / 2);
-    let hanging = (margin + HANGING).min(room / 2);
+    let hanging = (margin + HANGING_INDENT).min(room / 2);
     let (mut lines, mut indent, mut rest) = (Vec::new(), margin, words);
     while indent + columns(rest) > room {
-        let most = within(rest, room - indent);
+        let most = fitting_prefix_len(rest, room - indent);
         let end = if rest[most..].starts_with(' ') { most } else { rest[..most].rfind(' ').unwrap_or(most) };
         lines.push(format!("{}{}", " ".repeat(indent), rest[..end].trim_end_matches(' ')));
         (indent, rest) = (hanging, rest[end..].trim_start_matches(' '));
@@ -150,7 +150,7 @@ pub fn broken(text: &str, room: usize) -> Vec<String> {
 }
 
 /// The length in bytes of the longest prefix that fits in `room` columns.
-fn within(text: &str, room: usize) -> usize {
+fn fitting_prefix_len(text: &str, room: usize) -> usize {
     let mut used = 0;
     let over = text.char_indices().find(|(_, c)| {
         used += width(*c);
@@ -164,7 +164,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn hostile_text_is_shown_not_obeyed() {
+    fn control_and_bidi_characters_are_escaped() {
         assert_eq!(escaped("\u{1b}[31mred\nnext\u{85}"), "\\u{1b}[31mred\\nnext\\u{85}");
         assert_eq!(escaped("a\u{202e}b\u{2066}\u{2028}\u{2029}"), "a\\u{202e}b\\u{2066}\\u{2028}\\u{2029}");
         assert!(escaped("größer 東京") == "größer 東京");
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_is_visible_and_counts_wide_characters_twice() {
+    fn truncation_adds_an_ellipsis_and_counts_wide_characters_twice() {
         assert_eq!(fit("workers-2", 9), "workers-2");
         assert_eq!(fit("workers-12", 9), "workers-…");
         assert_eq!(fit("東京東京", 6), "東京…");
@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_that_is_too_long_goes_on_further_in_and_loses_nothing() {
+    fn long_line_wraps_with_a_hanging_indent() {
         assert_eq!(broken("  web   is drained", 18), ["  web   is drained"]);
         assert_eq!(broken("  web   is drained", 17), ["  web   is", "      drained"]);
         assert_eq!(broken("abcdefghijklmnop", 10), ["abcdefghij", "    klmnop"]);

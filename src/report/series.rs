@@ -13,7 +13,7 @@ pub(super) type Steps<T> = Vec<(f64, T)>;
 
 /// The availability of the Kubernetes API for new requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Api {
+pub(super) enum ApiHealth {
     /// Every API server in rotation responds.
     All,
     /// Some API servers in rotation do not respond.
@@ -23,7 +23,7 @@ pub(super) enum Api {
 }
 
 /// The clients' total request rate over time, in requests per second.
-pub(super) fn rates(trace: &Trace) -> Steps<f64> {
+pub(super) fn request_rates(trace: &Trace) -> Steps<f64> {
     trace.rates.iter().map(|(at, rate)| (at.secs_f64(), rate.micros() as f64 / 1e6)).collect()
 }
 
@@ -42,7 +42,7 @@ pub(super) struct LossMark {
 
 /// The number of a workload's pods that are Ready and not terminating, over time.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Ready {
+pub(super) struct ReadyPods {
     /// The workload's name.
     pub(super) app: String,
     /// The count after each change.
@@ -55,7 +55,7 @@ pub(super) struct Ready {
 
 /// etcd's failure tolerance over time: the voting members that are up, minus the quorum. Empty if the trace has no
 /// quorum events.
-pub(super) fn etcd_margin(trace: &Trace) -> Steps<i64> {
+pub(super) fn etcd_tolerance(trace: &Trace) -> Steps<i64> {
     let margin = |up: u32, voters: u32| i64::from(up) - i64::from(voters / 2 + 1);
     let mut steps: Steps<i64> = Vec::new();
     for record in &trace.records {
@@ -64,31 +64,31 @@ pub(super) fn etcd_margin(trace: &Trace) -> Steps<i64> {
             // A run starts in a steady state, so all voting members were up before the first quorum event.
             steps.push((0.0, margin(voters, voters)));
         }
-        push(&mut steps, record.at, margin(up, voters));
+        push_step(&mut steps, record.at, margin(up, voters));
     }
     steps
 }
 
 /// API availability over time. Empty if the trace has no API availability events.
-pub(super) fn api(trace: &Trace) -> Steps<Api> {
-    let mut steps: Steps<Api> = Vec::new();
+pub(super) fn api_health(trace: &Trace) -> Steps<ApiHealth> {
+    let mut steps: Steps<ApiHealth> = Vec::new();
     for record in &trace.records {
         let Fact::ApiServes { answering, in_rotation } = record.fact else { continue };
         if steps.is_empty() && record.at > Time::ZERO {
-            steps.push((0.0, Api::All));
+            steps.push((0.0, ApiHealth::All));
         }
         let state = match (answering, in_rotation) {
-            (0, _) => Api::None,
-            (answering, all) if answering < all => Api::Some,
-            _ => Api::All,
+            (0, _) => ApiHealth::None,
+            (answering, all) if answering < all => ApiHealth::Some,
+            _ => ApiHealth::All,
         };
-        push(&mut steps, record.at, state);
+        push_step(&mut steps, record.at, state);
     }
     steps
 }
 
 /// The ready pods of each workload over time. The minimum ignores the time before `since`.
-pub(super) fn ready(trace: &Trace, since: f64) -> Vec<Ready> {
+pub(super) fn ready_pods(trace: &Trace, since: f64) -> Vec<ReadyPods> {
     let names = &trace.names;
     let mut is_ready = ready_at_start(trace);
     let mut deleting = vec![false; is_ready.len()];
@@ -100,18 +100,18 @@ pub(super) fn ready(trace: &Trace, since: f64) -> Vec<Ready> {
     }
     let mut steps: Vec<Steps<i64>> = counts.iter().map(|&n| vec![(0.0, n)]).collect();
     for record in &trace.records {
-        let Some((pod, ready)) = readiness(record.fact, &mut deleting) else { continue };
+        let Some((pod, ready)) = readiness_change(record.fact, &mut deleting) else { continue };
         let (Some(was), Some(&app)) = (is_ready.get_mut(pod.index()), names.app_of.get(pod)) else { continue };
         if *was != ready && app.index() < counts.len() {
             *was = ready;
             counts[app.index()] += if ready { 1 } else { -1 };
-            push(&mut steps[app.index()], record.at, counts[app.index()]);
+            push_step(&mut steps[app.index()], record.at, counts[app.index()]);
         }
     }
     let summed = |(app, steps): (usize, Steps<i64>)| {
         let most = steps.iter().map(|&(_, n)| n).max().unwrap_or_default();
         let fewest = fewest_since(&steps, since);
-        Ready { app: names.apps[AppId::from_index(app)].clone(), steps, most, fewest }
+        ReadyPods { app: names.apps[AppId::from_index(app)].clone(), steps, most, fewest }
     };
     steps.into_iter().enumerate().map(summed).collect()
 }
@@ -134,7 +134,7 @@ pub(super) fn ready_at_start(trace: &Trace) -> Vec<bool> {
 }
 
 /// The pod and its new readiness, if the trace event changes it. A terminating pod never counts as ready again.
-fn readiness(fact: Fact, deleting: &mut [bool]) -> Option<(PodId, bool)> {
+fn readiness_change(fact: Fact, deleting: &mut [bool]) -> Option<(PodId, bool)> {
     if let Fact::PodDeleting { pod } | Fact::PodGone { pod } = fact {
         if let Some(deleting) = deleting.get_mut(pod.index()) {
             *deleting = true;
@@ -162,7 +162,7 @@ pub(super) fn losses(trace: &Trace) -> Vec<LossMark> {
 }
 
 /// The intervals in which requests were at risk of being dropped, merged and sorted, in seconds.
-pub(super) fn exposures(trace: &Trace) -> Vec<(f64, f64)> {
+pub(super) fn at_risk_intervals(trace: &Trace) -> Vec<(f64, f64)> {
     let mut open: BTreeMap<(GroupId, Option<PodId>, Loss), Time> = BTreeMap::new();
     let mut spans: Vec<(Time, Time)> = Vec::new();
     for record in &trace.records {
@@ -189,7 +189,7 @@ pub(super) fn exposures(trace: &Trace) -> Vec<(f64, f64)> {
 }
 
 /// Appends a step. It replaces a step with the same time, and is skipped if the value is unchanged.
-fn push<T: PartialEq>(steps: &mut Steps<T>, at: Time, value: T) {
+fn push_step<T: PartialEq>(steps: &mut Steps<T>, at: Time, value: T) {
     let at = at.secs_f64();
     if steps.last().is_some_and(|last| last.0 == at) {
         steps.pop();
@@ -204,7 +204,7 @@ mod tests {
     use super::*;
     use crate::base::Span;
     use crate::observe::trace::Record;
-    use crate::report::sample;
+    use crate::report::fixtures;
 
     fn trace(facts: &[(u64, Fact)]) -> Trace {
         let mut trace = Trace { end: Time::ZERO + Span::secs(100), ..Trace::default() };
@@ -215,17 +215,17 @@ mod tests {
     }
 
     #[test]
-    fn the_margin_is_what_is_left_beyond_a_majority() {
+    fn etcd_failure_tolerance_is_members_up_minus_quorum() {
         let up = |up| Fact::QuorumIs { up, voters: 3 };
-        let margin = etcd_margin(&trace(&[(10, up(2)), (20, up(1)), (30, up(3))]));
+        let margin = etcd_tolerance(&trace(&[(10, up(2)), (20, up(1)), (30, up(3))]));
         assert_eq!(margin, [(0.0, 1), (10.0, 0), (20.0, -1), (30.0, 1)]);
-        assert_eq!(etcd_margin(&trace(&[])), []);
+        assert_eq!(etcd_tolerance(&trace(&[])), []);
     }
 
     #[test]
-    fn exposure_is_counted_once_however_many_groups_share_it() {
+    fn overlapping_at_risk_intervals_are_merged() {
         let (group, pod, loss) = (GroupId(0), None, Loss::Refused);
-        let spans = exposures(&trace(&[
+        let spans = at_risk_intervals(&trace(&[
             (10, Fact::ExposureBegan { group, pod, loss }),
             (12, Fact::Exposed { group, pod, loss, lasting: Span::secs(4) }),
             (20, Fact::ExposureEnded { group, pod, loss }),
@@ -235,22 +235,25 @@ mod tests {
     }
 
     #[test]
-    fn a_pod_on_its_way_out_is_not_ready_whatever_its_condition_says() {
-        let trace = sample::book_trace();
-        let web = &ready(&trace, 0.0)[0];
+    fn terminating_pods_do_not_count_as_ready() {
+        let trace = fixtures::small_trace();
+        let web = &ready_pods(&trace, 0.0)[0];
         assert_eq!((web.app.as_str(), web.most, web.fewest), ("web", 6, 4));
     }
 
     #[test]
     fn an_api_without_a_server_that_answers_is_unavailable() {
         let serves = |answering, in_rotation| Fact::ApiServes { answering, in_rotation };
-        let states = api(&trace(&[
+        let states = api_health(&trace(&[
             (0, serves(3, 3)),
             (5, serves(2, 3)),
             (6, serves(2, 2)),
             (7, serves(0, 1)),
             (8, serves(0, 0)),
         ]));
-        assert_eq!(states, [(0.0, Api::All), (5.0, Api::Some), (6.0, Api::All), (7.0, Api::None)]);
+        assert_eq!(
+            states,
+            [(0.0, ApiHealth::All), (5.0, ApiHealth::Some), (6.0, ApiHealth::All), (7.0, ApiHealth::None)]
+        );
     }
 }

@@ -1,10 +1,10 @@
 //! Terminal report of a run: the verdict, lost requests and their causes, the course of the upgrade, and next steps.
 
-use super::bars::{self, LETTERS};
+use super::bars::{self, PHASE_LETTERS};
 use super::figures::{clock, counted, instant, length};
 use super::finding::finding;
 use super::finding_list::{self, Listing};
-use super::page::{COLUMNS, Page, Tone, window};
+use super::page::{DEFAULT_COLUMNS, Page, Tone, clamp_width};
 use super::safe::escaped;
 use super::{caveats, command, hints, losses, reasons, versions};
 use crate::base::ColdSort;
@@ -23,11 +23,11 @@ pub struct Style {
 }
 
 /// The number of nodes or groups in the text timeline. Unfinished nodes or groups are shown up to twice this number.
-const UNITS: usize = 12;
+const TIMELINE_ROWS: usize = 12;
 /// The maximum number of lines of the upgrade tool's output that are printed.
-const REMARKS: usize = 3;
+const TOOL_OUTPUT_LINES: usize = 3;
 /// The maximum number of workloads whose minimum ready pods are printed.
-const APPS: usize = 5;
+const WORKLOADS_MAX: usize = 5;
 
 /// The destination of the report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,45 +41,45 @@ pub enum Read {
 /// Renders the report in lines of at most 80 columns. It contains no control characters except newlines and, if
 /// enabled, colour escape sequences.
 pub fn render(outcome: &Outcome, trace: Option<&Trace>, style: &Style) -> String {
-    render_for(outcome, trace, style, Read::Window(COLUMNS))
+    render_for(outcome, trace, style, Read::Window(DEFAULT_COLUMNS))
 }
 
 /// [`render`] for the given destination. The verdict, its reason and the next step come first, so that they fit on a
 /// screen of 24 lines.
 pub fn render_for(outcome: &Outcome, trace: Option<&Trace>, style: &Style, read: Read) -> String {
     let (columns, again) = match read {
-        Read::Window(columns) => (window(columns), "reproduce:"),
-        Read::File => (COLUMNS, "reproduce, in this folder:"),
+        Read::Window(columns) => (clamp_width(columns), "reproduce:"),
+        Read::File => (DEFAULT_COLUMNS, "reproduce, in this folder:"),
     };
-    let mut page = Page::within(columns, style.color);
-    verdict(&mut page, outcome, trace);
-    findings(&mut page, outcome, read);
-    scope(&mut page, outcome);
+    let mut page = Page::with_width(columns, style.color);
+    print_verdict(&mut page, outcome, trace);
+    print_findings(&mut page, outcome, read);
+    print_scope(&mut page, outcome);
     page.heading("NEXT", "");
     if outcome.next_command.is_empty() {
         hints::hints(outcome).iter().for_each(|hint| page.paragraph("  → ", hint));
     } else {
         page.line("  → Test and write the fixes:");
-        page.verbatim(&command::lines("   ", &outcome.next_command));
+        page.verbatim(&command::quoted_lines("   ", &outcome.next_command));
     }
-    reasons::why(&mut page, outcome);
-    reasons::violations(&mut page, outcome);
-    losses::section(&mut page, outcome);
-    upgrade(&mut page, outcome);
-    super::end_state::section(&mut page, outcome);
+    reasons::print_causal_chain(&mut page, outcome);
+    reasons::print_violations(&mut page, outcome);
+    losses::print_section(&mut page, outcome);
+    print_upgrade(&mut page, outcome);
+    super::end_state::print_section(&mut page, outcome);
     if let Some(trace) = trace {
-        versions::section(&mut page, trace);
+        versions::print_section(&mut page, trace);
     }
-    control_plane(&mut page, outcome);
-    super::probed::section(&mut page, outcome);
-    pods(&mut page, outcome);
-    page.gap();
-    page.verbatim(&command::lines(again, &reproduce(outcome, style)));
+    print_control_plane(&mut page, outcome);
+    super::synthetic_probes::print_section(&mut page, outcome);
+    print_pod_moves(&mut page, outcome);
+    page.blank_line();
+    page.verbatim(&command::quoted_lines(again, &reproduce_command(outcome, style)));
     page.finish()
 }
 
 /// The words of the command that reproduces the report.
-fn reproduce(outcome: &Outcome, style: &Style) -> Vec<String> {
+fn reproduce_command(outcome: &Outcome, style: &Style) -> Vec<String> {
     if !style.command.is_empty() {
         return style.command.clone();
     }
@@ -87,14 +87,14 @@ fn reproduce(outcome: &Outcome, style: &Style) -> Vec<String> {
     words.iter().map(|&word| word.to_owned()).chain([outcome.seed.to_string()]).collect()
 }
 
-fn verdict(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>) {
+fn print_verdict(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>) {
     let (tone, head) = match outcome.verdict {
         Verdict::Holds => (Tone::Good, "✓ HOLDS: "),
         Verdict::Refuted => (Tone::Bad, "✗ REFUTED: "),
         Verdict::Undecided => (Tone::Doubt, "? UNDECIDED: "),
     };
-    let tally = finding_list::tally(outcome);
-    page.toned(tone, head, &tally.clone().unwrap_or_else(|| finding(outcome)));
+    let tally = finding_list::workload_tally(outcome);
+    page.styled_line(tone, head, &tally.clone().unwrap_or_else(|| finding(outcome)));
     let versions = match trace.and_then(super::finding::versions) {
         Some((from, to)) if from != to => format!(", {from} to {to}"),
         Some(_) | None => String::new(),
@@ -106,23 +106,23 @@ fn verdict(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>) {
     }
 }
 
-fn findings(page: &mut Page, outcome: &Outcome, read: Read) {
+fn print_findings(page: &mut Page, outcome: &Outcome, read: Read) {
     if outcome.findings.is_empty() {
         return;
     }
     let is_rate_assumed = outcome.caveats.assumptions.iter().any(|assumed| assumed.id == Topic::RequestRate.id());
     let listing = Listing { counts_requests: !is_rate_assumed, is_complete: read == Read::File };
-    page.gap();
-    finding_list::section(page, &outcome.findings.iter().collect::<Vec<_>>(), listing);
+    page.blank_line();
+    finding_list::print_section(page, &outcome.findings.iter().collect::<Vec<_>>(), listing);
     let has_scope = caveats::has_lines(&outcome.caveats, &outcome.existing_problems, outcome.verdict);
     if has_scope || !(outcome.presets.is_empty() && outcome.never_struck.is_empty() && outcome.faults_fired.is_empty())
     {
-        page.gap();
+        page.blank_line();
     }
 }
 
 /// Prints what the verdict depends on: defaults, injected faults, unsimulated input and assumed values.
-fn scope(page: &mut Page, outcome: &Outcome) {
+fn print_scope(page: &mut Page, outcome: &Outcome) {
     if !outcome.presets.is_empty() {
         page.paragraph(
             "  ",
@@ -132,14 +132,14 @@ fn scope(page: &mut Page, outcome: &Outcome) {
             ),
         );
     }
-    super::end_state::faults(page, outcome);
+    super::end_state::print_faults(page, outcome);
     for fault in &outcome.never_struck {
         page.paragraph("  fault never injected: ", fault);
     }
-    caveats::section(page, &outcome.caveats, &outcome.existing_problems, outcome.verdict);
+    caveats::print_section(page, &outcome.caveats, &outcome.existing_problems, outcome.verdict);
 }
 
-fn upgrade(page: &mut Page, outcome: &Outcome) {
+fn print_upgrade(page: &mut Page, outcome: &Outcome) {
     let upgrade = &outcome.upgrade;
     let time = length(upgrade.seconds);
     let sum = match upgrade.result {
@@ -153,46 +153,46 @@ fn upgrade(page: &mut Page, outcome: &Outcome) {
     if let Some(blocker) = upgrade.blocker.as_ref().filter(|_| outcome.reasons.is_empty()) {
         page.paragraph("  blocked by: ", blocker);
     }
-    bars(page, outcome);
-    for remark in upgrade.remarks.iter().take(REMARKS) {
+    print_phase_bars(page, outcome);
+    for remark in upgrade.remarks.iter().take(TOOL_OUTPUT_LINES) {
         page.paragraph(&format!("  {} tool output: ", instant(remark.at_s)), &remark.text);
     }
-    page.more("  ", upgrade.remarks.len().saturating_sub(REMARKS), " lines of tool output");
+    page.and_more("  ", upgrade.remarks.len().saturating_sub(TOOL_OUTPUT_LINES), " lines of tool output");
 }
 
 /// Prints one bar of phase letters for each node or group, and a legend.
-fn bars(page: &mut Page, outcome: &Outcome) {
+fn print_phase_bars(page: &mut Page, outcome: &Outcome) {
     let upgrade = &outcome.upgrade;
-    let units = bars::units(&upgrade.steps, outcome.sim_seconds);
+    let units = bars::phase_bars(&upgrade.steps, outcome.sim_seconds);
     if units.is_empty() {
         return;
     }
-    let from = units.iter().map(bars::UnitBar::start).fold(f64::INFINITY, f64::min);
-    let to = units.iter().map(bars::UnitBar::end).fold(0.0, f64::max);
+    let from = units.iter().map(bars::PhaseBar::start).fold(f64::INFINITY, f64::min);
+    let to = units.iter().map(bars::PhaseBar::end).fold(0.0, f64::max);
     let (left, right) = (clock(from), clock(to));
-    let bar = bars::room(page.columns());
+    let bar = bars::bar_columns(page.columns());
     let room = bar.saturating_sub(left.len());
-    page.toned(
+    page.styled_line(
         Tone::Dim,
         &format!("  {:<14} {:>7} {:>11}  {left}{right:>room$}", "node or group", "start", "duration"),
         "",
     );
-    let shown = |index: usize, open: bool| index < UNITS || (open && index < UNITS * 2);
+    let shown = |index: usize, open: bool| index < TIMELINE_ROWS || (open && index < TIMELINE_ROWS * 2);
     let mut left_out = 0;
     for (index, unit) in units.iter().enumerate() {
         if shown(index, unit.open) { page.line(&unit.line((from, to), bar)) } else { left_out += 1 }
     }
-    page.more("  ", left_out, "");
+    page.and_more("  ", left_out, "");
     let used = |phase: &str| upgrade.steps.iter().any(|step| step.phase == phase);
-    let key: Vec<String> = LETTERS
+    let key: Vec<String> = PHASE_LETTERS
         .iter()
         .filter(|(phase, _)| used(phase))
-        .map(|(phase, letter)| format!("{letter}={}", bars::explained(phase)))
+        .map(|(phase, letter)| format!("{letter}={}", bars::phase_with_meaning(phase)))
         .collect();
     page.paragraph("  phases: ", &key.join(", "));
 }
 
-fn control_plane(page: &mut Page, outcome: &Outcome) {
+fn print_control_plane(page: &mut Page, outcome: &Outcome) {
     match &outcome.etcd {
         None => page.heading("ETCD", "not observable (managed control plane)"),
         Some(etcd) if etcd.quorum_breaks > 0 => {
@@ -225,10 +225,10 @@ fn control_plane(page: &mut Page, outcome: &Outcome) {
             counted(restore.nodes_gone, "node"),
         ));
     }
-    api(page, &outcome.api);
+    print_api_availability(page, &outcome.api);
 }
 
-fn api(page: &mut Page, api: &ApiFigures) {
+fn print_api_availability(page: &mut Page, api: &ApiFigures) {
     let (all, longest) = (length(api.unavailable_s), length(api.longest_gap_s));
     let degraded = format!("degraded for {}: some API requests failed", length(api.degraded_s));
     match (api.unavailable_s > 0.0, api.degraded_s > 0.0) {
@@ -244,7 +244,7 @@ fn api(page: &mut Page, api: &ApiFigures) {
     }
 }
 
-fn pods(page: &mut Page, outcome: &Outcome) {
+fn print_pod_moves(page: &mut Page, outcome: &Outcome) {
     let pods = &outcome.pods;
     let most = match pods.max_moves_of_one {
         0 => String::new(),
@@ -255,10 +255,11 @@ fn pods(page: &mut Page, outcome: &Outcome) {
     page.heading("PODS", &format!("{}{most}", counted(pods.moves, "pod move")));
     let mut fewest: Vec<(&String, u64)> = pods.min_ready.iter().map(|(app, &ready)| (app, ready)).collect();
     fewest.cold_sort_by_key(|&(app, ready)| (ready, app));
-    let shown: Vec<String> = fewest.iter().take(APPS).map(|(app, ready)| format!("{} {ready}", escaped(app))).collect();
+    let shown: Vec<String> =
+        fewest.iter().take(WORKLOADS_MAX).map(|(app, ready)| format!("{} {ready}", escaped(app))).collect();
     if !shown.is_empty() {
         page.paragraph("  minimum ready pods: ", &shown.join(", "));
-        page.more("  ", fewest.len().saturating_sub(APPS), " workloads");
+        page.and_more("  ", fewest.len().saturating_sub(WORKLOADS_MAX), " workloads");
     }
     if outcome.pdb_violations > 0 {
         page.line(&format!(
@@ -278,27 +279,27 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::report::fixtures;
     use crate::report::safe::columns;
-    use crate::report::sample;
     use crate::sim::outcome::{Reason, Remark, Share, Step};
 
-    fn plain(outcome: &Outcome) -> String {
-        render(outcome, Some(&sample::book_trace()), &Style::default())
+    fn render_plain(outcome: &Outcome) -> String {
+        render(outcome, Some(&fixtures::small_trace()), &Style::default())
     }
 
     #[test]
     fn a_refuted_run_reads_as_agreed() {
-        insta::assert_snapshot!(plain(&sample::refuted()));
+        insta::assert_snapshot!(render_plain(&fixtures::refuted()));
     }
 
     #[test]
     fn a_run_that_holds_reads_as_agreed() {
-        insta::assert_snapshot!(plain(&sample::holds()));
+        insta::assert_snapshot!(render_plain(&fixtures::holds()));
     }
 
     #[test]
-    fn a_stall_names_its_blocker() {
-        let page = plain(&sample::stalled());
+    fn stalled_upgrade_reports_the_blocking_pdb() {
+        let page = render_plain(&fixtures::stalled());
         assert!(page.starts_with("✗ REFUTED: the upgrade stalled\n"), "{page}");
         assert!(page.contains("blocked by: PodDisruptionBudget db blocks eviction of pod db-0"), "{page}");
         assert!(page.contains("  16:06.000 tool output: error when evicting pod \"db-0\""), "{page}");
@@ -307,8 +308,8 @@ mod tests {
 
     #[test]
     fn the_verdict_and_the_next_step_fit_the_first_screen() {
-        for outcome in [sample::holds(), sample::refuted(), sample::stalled()] {
-            let page = plain(&outcome);
+        for outcome in [fixtures::holds(), fixtures::refuted(), fixtures::stalled()] {
+            let page = render_plain(&outcome);
             let lines: Vec<&str> = page.lines().collect();
             let next = lines.iter().position(|line| *line == "NEXT").expect("there is a next step");
             let end = next + lines[next..].iter().position(|line| line.is_empty()).expect("it ends");
@@ -317,69 +318,69 @@ mod tests {
     }
 
     #[test]
-    fn a_wide_window_gets_a_wide_timeline_and_a_file_the_scenario_beside_it() {
+    fn layout_adapts_to_terminal_width_and_to_file_output() {
         let style = Style::default();
         let width = |read: Read| {
-            let page = render_for(&sample::refuted(), Some(&sample::book_trace()), &style, read);
+            let page = render_for(&fixtures::refuted(), Some(&fixtures::small_trace()), &style, read);
             // Skip the final command, which is wrapped at its own fixed width.
             let own = page.lines().take_while(|line| !line.starts_with("reproduce"));
             own.map(columns).max().unwrap_or_default()
         };
         assert!(width(Read::Window(120)) > 100 && width(Read::Window(120)) <= 120);
         assert!(width(Read::Window(60)) <= 60);
-        let page = render_for(&sample::refuted(), None, &style, Read::File);
+        let page = render_for(&fixtures::refuted(), None, &style, Read::File);
         assert!(page.contains("\nreproduce, in this folder: rollproof run "), "{page}");
     }
 
     #[test]
     fn a_managed_control_plane_is_called_not_observable() {
-        let mut outcome = sample::holds();
+        let mut outcome = fixtures::holds();
         outcome.etcd = None;
-        assert!(plain(&outcome).contains("ETCD  not observable (managed control plane)\n"));
+        assert!(render_plain(&outcome).contains("ETCD  not observable (managed control plane)\n"));
     }
 
     #[test]
-    fn a_long_list_ends_in_how_many_more() {
-        let (outcome, trace) = sample::fleet();
+    fn long_node_list_ends_with_the_number_omitted() {
+        let (outcome, trace) = fixtures::large_cluster();
         let page = render(&outcome, Some(&trace), &Style::default());
         assert!(page.contains("\n  and 491 more\n"), "{page}");
         assert!(page.lines().count() < 80, "{page}");
     }
 
     #[test]
-    fn colour_adds_nothing_but_colour_and_only_when_asked_for() {
-        let outcome = sample::refuted();
+    fn colour_is_opt_in_and_does_not_change_the_text() {
+        let outcome = fixtures::refuted();
         let colored = render(&outcome, None, &Style { color: true, ..Style::default() });
         let page = render(&outcome, None, &Style::default());
         assert!(!page.contains('\u{1b}'));
         assert!(colored.starts_with("\u{1b}["), "{colored:?}");
-        assert_eq!(uncolored(&colored), page);
+        assert_eq!(strip_colors(&colored), page);
     }
 
     /// Removes ANSI colour sequences.
-    fn uncolored(text: &str) -> String {
+    fn strip_colors(text: &str) -> String {
         let mut parts = text.split('\u{1b}');
         let first = parts.next().unwrap_or_default().to_owned();
         parts.fold(first, |all, part| all + part.split_once('m').map_or("", |(_, rest)| rest))
     }
 
     /// Generates names that include control characters and arbitrary Unicode.
-    fn name() -> impl Strategy<Value = String> {
+    fn any_name() -> impl Strategy<Value = String> {
         prop_oneof!["[a-z-]{1,12}", "\\PC{0,120}", any::<String>(), Just("\u{1b}[2J\u{202e}\u{2028}\r\n".repeat(9))]
     }
 
-    fn seconds() -> impl Strategy<Value = f64> {
+    fn any_seconds() -> impl Strategy<Value = f64> {
         prop_oneof![0.0..4000.0, any::<f64>()]
     }
 
     prop_compose! {
         fn hostile()(
-            names in vec(name(), 8), numbers in vec(any::<u64>(), 8), times in vec(seconds(), 10),
-            causes in btree_map(name(), any::<u64>(), 0..5),
-            steps in vec((name(), name(), seconds(), proptest::option::of(seconds())), 0..40),
-            chain in vec(name(), 0..12), base in 0..3_usize,
+            names in vec(any_name(), 8), numbers in vec(any::<u64>(), 8), times in vec(any_seconds(), 10),
+            causes in btree_map(any_name(), any::<u64>(), 0..5),
+            steps in vec((any_name(), any_name(), any_seconds(), proptest::option::of(any_seconds())), 0..40),
+            chain in vec(any_name(), 0..12), base in 0..3_usize,
         ) -> Outcome {
-            let mut outcome = [sample::holds, sample::refuted, sample::stalled][base]();
+            let mut outcome = [fixtures::holds, fixtures::refuted, fixtures::stalled][base]();
             outcome.scenario.name = names[0].clone();
             outcome.strategy = names[1].clone();
             outcome.seed = numbers[0];
@@ -407,10 +408,10 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig::with_cases(crate::base::cases(64)))]
+        #![proptest_config(ProptestConfig::with_cases(crate::base::proptest_cases(64)))]
 
         #[test]
-        fn no_line_is_wider_than_80_columns_and_no_name_reaches_the_terminal_raw(outcome in hostile()) {
+        fn lines_fit_80_columns_and_control_characters_are_escaped(outcome in hostile()) {
             let page = render(&outcome, None, &Style::default());
             for line in page.lines() {
                 prop_assert!(columns(line) <= 80, "{} columns: {line}", columns(line));

@@ -12,28 +12,28 @@ use crate::world::ids::NodeId;
 use crate::world::messages::fact::Fact;
 
 /// The maximum number of node groups that are listed.
-const GROUPS: usize = 8;
+const GROUPS_MAX: usize = 8;
 /// The label of the control-plane nodes in the list of node pools.
-const MASTERS: &str = "control plane";
+const CONTROL_PLANE_LABEL: &str = "control plane";
 
 /// The nodes of a group that registered with one version, and the times of the first and last registration, in seconds.
 #[derive(Clone, Debug, PartialEq)]
-struct Arrivals {
+struct Registrations {
     first: f64,
     last: f64,
     nodes: BTreeSet<NodeId>,
 }
 
 /// Node registrations by node group and Kubernetes version.
-type Walks = BTreeMap<String, BTreeMap<Version, Arrivals>>;
+type RegistrationsByGroup = BTreeMap<String, BTreeMap<Version, Registrations>>;
 
-fn walks(trace: &Trace) -> Walks {
-    let mut walks = Walks::new();
+fn registrations_by_group(trace: &Trace) -> RegistrationsByGroup {
+    let mut walks = RegistrationsByGroup::new();
     for record in &trace.records {
         let Fact::NodeRegistered { node, version } = record.fact else { continue };
         let Some(group) = group_of(trace, node) else { continue };
         let at = record.at.secs_f64();
-        let new = Arrivals { first: at, last: at, nodes: BTreeSet::new() };
+        let new = Registrations { first: at, last: at, nodes: BTreeSet::new() };
         let arrivals = walks.entry(group.to_owned()).or_default().entry(version).or_insert(new);
         arrivals.last = at;
         arrivals.nodes.insert(node);
@@ -41,10 +41,10 @@ fn walks(trace: &Trace) -> Walks {
     walks
 }
 
-/// The name of a node's pool, or [`MASTERS`] for a control-plane node.
+/// The name of a node's pool, or [`CONTROL_PLANE_LABEL`] for a control-plane node.
 fn group_of(trace: &Trace, node: NodeId) -> Option<&str> {
     match trace.names.master_of.get(node).copied().flatten() {
-        Some(_) => Some(MASTERS),
+        Some(_) => Some(CONTROL_PLANE_LABEL),
         None => trace.names.nodes.get(node).map(|name| pool_of(name)),
     }
 }
@@ -68,7 +68,7 @@ fn final_versions(trace: &Trace, initial: Version) -> BTreeMap<NodeId, Version> 
 }
 
 /// How many nodes reached a version, and when. `behind` is the number of other nodes still on an older version.
-fn progress(version: Version, arrivals: &Arrivals, behind: usize) -> String {
+fn progress_text(version: Version, arrivals: &Registrations, behind: usize) -> String {
     let reached = arrivals.nodes.len();
     let all = counted((reached + behind) as u64, "node");
     let nodes = if behind == 0 { all } else { format!("{reached} of {all}") };
@@ -87,35 +87,37 @@ pub(super) fn pool_of(label: &str) -> &str {
 }
 
 /// Prints the VERSIONS section, unless all nodes ran the same version throughout.
-pub(super) fn section(page: &mut Page, trace: &Trace) {
+pub(super) fn print_section(page: &mut Page, trace: &Trace) {
     let Some((from, to)) = versions(trace).filter(|(from, to)| from != to) else { return };
-    let (walks, at_end) = (walks(trace), final_versions(trace, from));
+    let (walks, at_end) = (registrations_by_group(trace), final_versions(trace, from));
     page.heading("VERSIONS", &format!("upgrading from {from}"));
-    let masters_first =
-        walks.iter().filter(|(name, _)| *name == MASTERS).chain(walks.iter().filter(|(name, _)| *name != MASTERS));
-    for (name, arrivals) in masters_first.take(GROUPS) {
-        let told = |(version, arrivals): (&Version, &Arrivals)| {
+    let masters_first = walks
+        .iter()
+        .filter(|(name, _)| *name == CONTROL_PLANE_LABEL)
+        .chain(walks.iter().filter(|(name, _)| *name != CONTROL_PLANE_LABEL));
+    for (name, arrivals) in masters_first.take(GROUPS_MAX) {
+        let told = |(version, arrivals): (&Version, &Registrations)| {
             let older = at_end.iter().filter(|(node, own)| **own < *version && !arrivals.nodes.contains(*node));
             let behind = older.filter(|(node, _)| group_of(trace, **node) == Some(name.as_str())).count();
-            progress(*version, arrivals, behind)
+            progress_text(*version, arrivals, behind)
         };
         // Nodes that register again with the old version are not progress.
         let steps: Vec<String> = arrivals.iter().filter(|(version, _)| **version > from).map(told).collect();
         let steps = if steps.is_empty() { format!("no node reached {to}") } else { steps.join("; ") };
         page.paragraph(&format!("  {}  ", padded(name, 14)), &steps);
     }
-    page.more("  ", walks.len().saturating_sub(GROUPS), " node pools");
+    page.and_more("  ", walks.len().saturating_sub(GROUPS_MAX), " node pools");
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::sample;
+    use crate::report::fixtures;
 
     #[test]
-    fn masters_and_pools_tell_when_each_version_came() {
+    fn reports_when_each_node_group_reached_the_new_version() {
         let mut page = Page::new(false);
-        section(&mut page, &sample::book_trace());
+        print_section(&mut page, &fixtures::small_trace());
         let text = page.finish();
         assert!(
             text.starts_with("\nVERSIONS  upgrading from 1.14.10\n  control plane   3 nodes reached 1.15.7 "),
@@ -127,14 +129,14 @@ mod tests {
     #[test]
     fn a_stalled_upgrade_counts_the_nodes_that_kept_the_old_version() {
         let stopped_at = |seconds: f64| {
-            let mut trace = sample::book_trace();
+            let mut trace = fixtures::small_trace();
             trace.records.retain(|record| record.at.secs_f64() < seconds);
             // A replacement that was never launched is not in the trace of a real run.
             let launched = trace.records.iter().filter(|record| matches!(record.fact, Fact::MachineLaunched { .. }));
             let nodes = 6 + launched.count();
             trace.names.nodes = trace.names.nodes.iter().take(nodes).cloned().collect();
             let mut page = Page::new(false);
-            section(&mut page, &trace);
+            print_section(&mut page, &trace);
             page.finish()
         };
         let text = stopped_at(1560.0);
@@ -145,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pool_is_named_by_the_labels_of_its_machines() {
+    fn pool_name_is_derived_from_the_node_name() {
         assert_eq!(["workers-2.1", "workers-2", "a-b-10", "x"].map(pool_of), ["workers", "workers", "a-b", "x"]);
     }
 }

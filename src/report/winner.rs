@@ -18,7 +18,7 @@ pub(super) fn headline(found: &Comparison) -> String {
     let reason = match found.no_winner {
         None => return format!("{first} is the best of {all} variants"),
         Some(NoWinner::FaultMissed) => "a fault did not fire in the top-ranked variant".to_owned(),
-        Some(NoWinner::NotCompleted) if found.rows.iter().all(|row| row.upgraded() == 0) => {
+        Some(NoWinner::NotCompleted) if found.rows.iter().all(|row| row.upgraded_seeds() == 0) => {
             "no variant completes the upgrade".to_owned()
         }
         Some(NoWinner::NotCompleted) => "the top-ranked variant does not complete the upgrade".to_owned(),
@@ -47,7 +47,7 @@ pub(super) fn reasons(found: &Comparison) -> Vec<String> {
         sentences
             .extend(disadvantage(second, lead, found.seeds).map(|it| format!("Next is {}: it {it}.", second.label)));
     }
-    sentences.extend(found.ties.iter().take(NAMED_MAX - 1).map(|it| tie(found, it)));
+    sentences.extend(found.ties.iter().take(NAMED_MAX - 1).map(|it| describe_tie(found, it)));
     if let more @ 1.. = found.ties.len().saturating_sub(NAMED_MAX - 1) {
         sentences.push(format!("Also tied with it: {}.", counted(more as u64, "more variant")));
     }
@@ -57,8 +57,8 @@ pub(super) fn reasons(found: &Comparison) -> Vec<String> {
         let remedy = if lead.chance_interval.is_some() { "A lower --bound" } else { "More seeds" };
         sentences.push(format!("{remedy} may separate them."));
     }
-    sentences.extend(cheaper(found, first));
-    sentences.extend(more_tolerant(found, first).filter(|_| found.failure_rate.is_none()));
+    sentences.extend(cheaper_variant_note(found, first));
+    sentences.extend(more_tolerant_variant_note(found, first).filter(|_| found.failure_rate.is_none()));
     sentences
 }
 
@@ -101,7 +101,7 @@ pub(super) fn cautions(found: &Comparison) -> Vec<String> {
     [missed, skipped, unmeasured, partial, defaults, ignored].into_iter().flatten().collect()
 }
 
-fn on_seeds(some: u64, all: u64) -> String {
+fn seeds_phrase(some: u64, all: u64) -> String {
     match (some == all, all) {
         (true, 1) => "on the only seed".to_owned(),
         (true, _) => format!("on all {} seeds", count(all)),
@@ -112,13 +112,13 @@ fn on_seeds(some: u64, all: u64) -> String {
 /// Describes a variant's results as a phrase that follows its name, such as `meets the objectives ...`.
 fn summary(row: &Row, seeds: u64) -> String {
     let objectives = match row.refuted {
-        0 => format!("meets the objectives {}", on_seeds(row.holds, seeds)),
-        refuted => format!("violates {} {}", violated(row), on_seeds(refuted, seeds)),
+        0 => format!("meets the objectives {}", seeds_phrase(row.holds, seeds)),
+        refuted => format!("violates {} {}", violated_objectives(row), seeds_phrase(refuted, seeds)),
     };
     if row.completed == 0 {
         return format!("{objectives}, and its upgrade ends as \"{}\"", usual_failure(row).map_or("", Ending::name));
     }
-    let partly = if row.completed < seeds { format!(" {}", on_seeds(row.completed, seeds)) } else { String::new() };
+    let partly = if row.completed < seeds { format!(" {}", seeds_phrase(row.completed, seeds)) } else { String::new() };
     let windows = row.maintenance_windows.map(|windows| format!(", {}", counted(windows, "maintenance window")));
     let nodes = match row.peak_extra_nodes {
         0 => "no extra nodes".to_owned(),
@@ -132,7 +132,7 @@ fn summary(row: &Row, seeds: u64) -> String {
     )
 }
 
-fn violated(row: &Row) -> String {
+fn violated_objectives(row: &Row) -> String {
     listed(&row.violations.keys().collect::<Vec<_>>())
 }
 
@@ -146,11 +146,13 @@ pub(super) fn usual_failure(row: &Row) -> Option<Ending> {
 fn disadvantage(row: &Row, lead: &Difference, seeds: u64) -> Option<String> {
     match lead.figure {
         Figure::Refuted if row.refuted > 0 => {
-            Some(format!("violates {} {}", violated(row), on_seeds(row.refuted, seeds)))
+            Some(format!("violates {} {}", violated_objectives(row), seeds_phrase(row.refuted, seeds)))
         }
-        Figure::Refuted => Some(format!("reaches no verdict {}", on_seeds(seeds - row.holds, seeds))),
-        Figure::Completed => Some(format!("does not complete the upgrade {}", on_seeds(seeds - row.upgraded(), seeds))),
-        Figure::Exposure | Figure::Length | Figure::ExtraNodeHours => significant(lead),
+        Figure::Refuted => Some(format!("reaches no verdict {}", seeds_phrase(seeds - row.holds, seeds))),
+        Figure::Completed => {
+            Some(format!("does not complete the upgrade {}", seeds_phrase(seeds - row.upgraded_seeds(), seeds)))
+        }
+        Figure::Exposure | Figure::Length | Figure::ExtraNodeHours => describe_significant(lead),
         Figure::FlawChance => {
             let risk = row.risk.as_ref()?;
             Some(format!("has {}", flaws(risk.flaws.len(), risk.flaw_total?)))
@@ -167,16 +169,16 @@ fn flaws(number: usize, chance: Chance) -> String {
 }
 
 /// The safe variant with the fewest node-hours, if the winner needs noticeably more.
-fn cheaper(found: &Comparison, first: &Row) -> Option<String> {
+fn cheaper_variant_note(found: &Comparison, first: &Row) -> Option<String> {
     /// A variant is mentioned if it needs less than this fraction of the winner's node-hours. The threshold is an
     /// estimate.
-    const NOTICEABLE: f64 = 0.9;
+    const CHEAPER_RATIO: f64 = 0.9;
     let is_safe = |row: &&Row| {
-        row.always_holds() && row.upgraded() == found.seeds && row.faults_missed.is_empty() && !row.has_flaws()
+        row.always_holds() && row.upgraded_seeds() == found.seeds && row.faults_missed.is_empty() && !row.has_flaws()
     };
     let cheapest =
         found.rows.iter().filter(is_safe).min_by(|a, b| a.extra_node_hours.total_cmp(&b.extra_node_hours))?;
-    let is_cheaper = cheapest.extra_node_hours + NODE_HOURS_MIN < first.extra_node_hours * NOTICEABLE;
+    let is_cheaper = cheapest.extra_node_hours + NODE_HOURS_MIN < first.extra_node_hours * CHEAPER_RATIO;
     (found.winner.is_some() && is_cheaper).then(|| {
         format!(
             "If cost matters more than time, {} needs {:.2} extra node-hours instead of {:.2}, and takes {}.",
@@ -189,9 +191,9 @@ fn cheaper(found: &Comparison, first: &Row) -> Option<String> {
 }
 
 /// The best safe variant whose etcd tolerates more failures than that of the top-ranked variant.
-fn more_tolerant(found: &Comparison, first: &Row) -> Option<String> {
+fn more_tolerant_variant_note(found: &Comparison, first: &Row) -> Option<String> {
     let own = first.quorum_margin?;
-    let is_safe = |row: &&Row| row.always_holds() && row.upgraded() == found.seeds;
+    let is_safe = |row: &&Row| row.always_holds() && row.upgraded_seeds() == found.seeds;
     let row = found.rows.iter().filter(is_safe).find(|row| row.quorum_margin > Some(own))?;
     Some(format!(
         "{} keeps a higher etcd failure tolerance ({} instead of {own}). The ranking does not credit that, because it \
@@ -201,15 +203,16 @@ fn more_tolerant(found: &Comparison, first: &Row) -> Option<String> {
 }
 
 /// Why a variant is tied with the top-ranked variant, and what differs nevertheless.
-fn tie(found: &Comparison, tie: &Tie) -> String {
+fn describe_tie(found: &Comparison, tie: &Tie) -> String {
     let label = found.rows.iter().rfind(|row| row.name == tie.name).map_or(&tie.name, |row| &row.label);
-    let reason = tie.ranked_by.as_ref().map_or_else(|| "all ranking criteria are equal".to_owned(), insignificant);
-    let differs: Vec<String> = tie.differs.iter().filter_map(significant).collect();
+    let reason =
+        tie.ranked_by.as_ref().map_or_else(|| "all ranking criteria are equal".to_owned(), describe_insignificant);
+    let differs: Vec<String> = tie.differs.iter().filter_map(describe_significant).collect();
     let differs = if differs.is_empty() { String::new() } else { format!(" It {}.", listed(&differs)) };
     format!("{label} is tied with it: {reason}.{differs}")
 }
 
-fn insignificant(difference: &Difference) -> String {
+fn describe_insignificant(difference: &Difference) -> String {
     let too_few = |fewer: &str| format!("it {fewer} on fewer seeds, but the difference is not significant");
     let figure = match difference.figure {
         Figure::Refuted => return too_few("meets the objectives"),
@@ -223,13 +226,17 @@ fn insignificant(difference: &Difference) -> String {
     match difference.interval {
         None => format!("there are too few seeds to compare their {figure}"),
         Some((low, high)) => {
-            format!("the difference in {figure} ({} to {}) is not significant", signed(low), signed(high))
+            format!(
+                "the difference in {figure} ({} to {}) is not significant",
+                signed_duration(low),
+                signed_duration(high)
+            )
         }
     }
 }
 
 /// Describes a significant difference as a phrase about the second variant, such as `is slower by 2m10s`.
-fn significant(difference: &Difference) -> Option<String> {
+fn describe_significant(difference: &Difference) -> Option<String> {
     let (low, high) = difference.interval?;
     let (least, most) = (low.abs().min(high.abs()), low.abs().max(high.abs()));
     let word = |more, less| if low > 0.0 { more } else { less };
@@ -245,6 +252,6 @@ fn significant(difference: &Difference) -> Option<String> {
 }
 
 /// A difference of durations, with its sign.
-pub(super) fn signed(seconds: f64) -> String {
+pub(super) fn signed_duration(seconds: f64) -> String {
     format!("{}{}", if seconds < 0.0 { '-' } else { '+' }, short_length(seconds.abs()))
 }

@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::context::Lower;
+use super::context::ReadContext;
 use super::{ObjectName, Scenario};
 use crate::base::{Id, IdVec, IntOrPercent};
 use crate::config::{Item, Problem, code, nearest};
 use crate::world::ids::AppId;
-use crate::world::spec::{BudgetRule, Keeper, Layout, Spec};
+use crate::world::spec::{BudgetRule, ClusterLayout, Keeper, Spec};
 
 /// How badly a problem affects the upgrade. Variants are ordered from most to least severe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -43,7 +43,7 @@ impl Severity {
     }
 
     /// Splits the id of a finding into its severity and its subject.
-    pub(super) fn split(id: &str) -> Option<(Severity, &str)> {
+    pub(super) fn split_finding_id(id: &str) -> Option<(Severity, &str)> {
         let (name, subject) = id.split_once(':')?;
         let mut all = Severity::ACCEPTABLE.into_iter().chain([Severity::Violation]);
         Some((all.find(|severity| severity.name() == name)?, subject))
@@ -51,17 +51,17 @@ impl Severity {
 }
 
 /// The workload and severity of each accepted finding.
-pub(super) type Accepted = BTreeSet<(AppId, Severity)>;
+pub(super) type AcceptedFindings = BTreeSet<(AppId, Severity)>;
 
 /// Reads the ids of findings in `accept`. A subject is `NAMESPACE/NAME` or the name of a workload in the scenario.
 pub(super) fn read(
-    lower: &Lower<'_>,
+    lower: &ReadContext<'_>,
     accept: &[Item<'_>],
     spec: &Spec,
     objects: &IdVec<AppId, ObjectName>,
-) -> Accepted {
-    let mut ids = accept.iter().filter_map(|item| Some((item, Severity::split(item.string()?)?))).peekable();
-    let mut accepted = Accepted::new();
+) -> AcceptedFindings {
+    let mut ids = accept.iter().filter_map(|item| Some((item, Severity::split_finding_id(item.string()?)?))).peekable();
+    let mut accepted = AcceptedFindings::new();
     if ids.peek().is_none() {
         return accepted;
     }
@@ -92,7 +92,7 @@ pub(super) fn read(
 }
 
 /// Removes the drain blockers, such as PodDisruptionBudgets, of workloads whose `blocks` finding is accepted.
-pub(super) fn apply(accepted: &Accepted, spec: &mut Spec, layout: &mut Layout) {
+pub(super) fn unblock_accepted(accepted: &AcceptedFindings, spec: &mut Spec, layout: &mut ClusterLayout) {
     let blockers = accepted.iter().filter(|(_, severity)| *severity == Severity::Blocks);
     let blockers: BTreeSet<AppId> = blockers.map(|(app, _)| *app).collect();
     if !blockers.is_empty() {
@@ -102,7 +102,7 @@ pub(super) fn apply(accepted: &Accepted, spec: &mut Spec, layout: &mut Layout) {
 
 /// Removes whatever keeps a drain from evicting these workloads, as an operator would by hand during the upgrade.
 /// Otherwise the simulation would end at the first blocked eviction, and hide what happens on the remaining nodes.
-fn unblock(spec: &mut Spec, layout: &mut Layout, apps: &BTreeSet<AppId>) {
+fn unblock(spec: &mut Spec, layout: &mut ClusterLayout, apps: &BTreeSet<AppId>) {
     let allowed: Vec<u32> = spec.budgets.iter().map(|budget| spec.evictions_allowed(budget)).collect();
     let mut covered = BTreeSet::new();
     for (budget, allowed) in spec.budgets.iter_mut().zip(allowed) {

@@ -1,13 +1,13 @@
 //! `app.NAME.uses_apis`: deprecated API versions that a workload calls, and warnings if the upgrade removes them.
 
-use super::app::ReadApp;
-use super::context::Lower;
+use super::app::ParsedApp;
+use super::context::ReadContext;
 use crate::base::Version;
 use crate::config::{Diagnostics, Item, Problem, code, nearest};
 use crate::world::behaviour::removed_apis::{REMOVED_APIS, RemovedApi, removed_api};
 
 /// Reads `uses_apis`. An API version that Kubernetes never removed cannot affect an upgrade, so it is an error.
-pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>) -> Vec<&'static RemovedApi> {
+pub(super) fn read(lower: &mut ReadContext<'_>, item: &Item<'_>) -> Vec<&'static RemovedApi> {
     let mut uses = Vec::new();
     for item in item.items() {
         let Some(name) = item.string() else { continue };
@@ -35,7 +35,7 @@ pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>) -> Vec<&'static Remov
 }
 
 /// Warns if a workload uses an API version that the target Kubernetes version no longer serves.
-pub(super) fn warn(app: &ReadApp<'_>, (from, to): (Version, Version), problems: &Diagnostics) {
+pub(super) fn warn_about_removed(app: &ParsedApp<'_>, (from, to): (Version, Version), problems: &Diagnostics) {
     for api in &app.spec.uses_apis {
         let (before, after) = (!from.at_least(1, api.minor), to.at_least(1, api.minor));
         let message = match (before, after) {

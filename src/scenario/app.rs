@@ -2,12 +2,12 @@
 
 use super::apis;
 use super::app_records::{APP, FLAW, HPA, NONE_SOURCE, PROBE, ROUTERS, SIDECAR, VOLUME};
-use super::budget::{self, Demand};
-use super::context::Lower;
+use super::context::ReadContext;
 use super::layout::PodKeys;
-use super::pool::ReadPool;
+use super::pdb::{self, ParsedPdb};
+use super::pool::ParsedPool;
 use super::rollout_records::{DAEMON_ROLLOUT, ROLLOUT, STATEFUL_ROLLOUT};
-use super::section::{Fields, reference};
+use super::section::{Fields, resolve_name};
 use super::service_balancer_records::SERVICE_BALANCERS;
 use crate::base::{Id, Rate};
 use crate::config::printed::printed_key;
@@ -27,15 +27,15 @@ const NONE: &str = "none";
 const CLUSTER_CRITICAL: u32 = 2_000_000_000;
 
 /// A parsed `[app.NAME]` table. Its `traffic` is parsed later, once all workloads are known.
-pub(super) struct ReadApp<'a> {
+pub(super) struct ParsedApp<'a> {
     pub(super) spec: AppSpec,
     /// The TOML table header without brackets, such as `app.web`.
     pub(super) header: String,
     pub(super) traffic: Item<'a>,
-    pub(super) pdb: Option<Demand>,
+    pub(super) pdb: Option<ParsedPdb>,
     pub(super) fields: Fields,
     pub(super) pods: PodKeys,
-    pub(super) role: Option<super::Role>,
+    pub(super) role: Option<super::WorkloadRole>,
     pub(super) object: super::ObjectName,
     pub(super) limit: Option<super::workload_limit::WorkloadLimit>,
     /// The location of the workload's name in the scenario file.
@@ -44,7 +44,7 @@ pub(super) struct ReadApp<'a> {
     metrics: Option<(String, Place)>,
 }
 
-impl ReadApp<'_> {
+impl ParsedApp<'_> {
     /// The location of `key`, or of the workload itself if the key is not set.
     pub(super) fn place_of(&self, key: &str) -> Place {
         self.fields.given(key).unwrap_or(self.place)
@@ -53,11 +53,11 @@ impl ReadApp<'_> {
 
 /// Reads all `[app.NAME]` tables.
 pub(super) fn read<'a>(
-    lower: &mut Lower<'_>,
+    lower: &mut ReadContext<'_>,
     item: &Item<'a>,
-    pools: &[ReadPool],
+    pools: &[ParsedPool],
     plane: &ControlPlaneSpec,
-) -> Vec<ReadApp<'a>> {
+) -> Vec<ParsedApp<'a>> {
     let masters = (plane.replicas, plane.schedulable);
     let mut apps = Vec::new();
     for (key, value) in item.entries() {
@@ -67,15 +67,15 @@ pub(super) fn read<'a>(
             lower.problems.report(Problem::error(code::VALUE, message, key.place).help(help));
         }
         if let Some(reader) = value.table() {
-            apps.push(one(lower, key, reader, (pools, masters)));
+            apps.push(read_app(lower, key, reader, (pools, masters)));
         }
     }
-    metrics(lower, &mut apps);
+    resolve_hpa_metrics(lower, &mut apps);
     apps
 }
 
 /// Resolves each HPA's `metrics` key to a workload, and reports unknown names.
-fn metrics(lower: &Lower<'_>, apps: &mut [ReadApp<'_>]) {
+fn resolve_hpa_metrics(lower: &ReadContext<'_>, apps: &mut [ParsedApp<'_>]) {
     let names: Vec<String> = apps.iter().map(|app| app.spec.name.clone()).collect();
     for app in apps {
         let Some((name, place)) = &app.metrics else { continue };
@@ -89,8 +89,8 @@ fn metrics(lower: &Lower<'_>, apps: &mut [ReadApp<'_>]) {
 }
 
 /// Reads `hpa`. Also returns the unresolved name of the workload that serves its metrics.
-fn hpa_of(
-    lower: &mut Lower<'_>,
+fn read_hpa(
+    lower: &mut ReadContext<'_>,
     header: &str,
     item: &Item<'_>,
     cpu: u64,
@@ -101,7 +101,7 @@ fn hpa_of(
         return (None, None);
     }
     let Some(reader) = item.table_or(NONE) else { return (None, None) };
-    let fields = Fields::whole(&HPA, reader);
+    let fields = Fields::read_all(&HPA, reader);
     let values = &fields.values;
     lower.page.line(&format!("# {header}.hpa: omitted keys use the defaults of kubernetes pkg/apis/autoscaling/v2"));
     let texts: Vec<String> = fields.lines().iter().map(|line| without_comment(line).trim_end().to_owned()).collect();
@@ -128,12 +128,12 @@ fn hpa_of(
     (Some(HpaSpec { min, max: max.max(min), target, metrics: None }), metrics)
 }
 
-fn one<'a>(
-    lower: &mut Lower<'_>,
+fn read_app<'a>(
+    lower: &mut ReadContext<'_>,
     key: &Key,
     mut reader: Reader<'a>,
-    (pools, masters): (&[ReadPool], (u32, bool)),
-) -> ReadApp<'a> {
+    (pools, masters): (&[ParsedPool], (u32, bool)),
+) -> ParsedApp<'a> {
     let header = format!("app.{}", printed_key(&key.name));
     let fields = Fields::read(&APP, &mut reader);
     lower.page.table(&format!("[{header}]"), &fields.lines());
@@ -143,43 +143,43 @@ fn one<'a>(
     let object = super::objects::read(lower, &mut reader);
     let limit = super::workload_limit::read(lower, &mut reader);
     let probes =
-        ["readiness", "liveness", "startup"].map(|probe| probe_of(lower, &header, probe, &reader.optional(probe)));
+        ["readiness", "liveness", "startup"].map(|probe| read_probe(lower, &header, probe, &reader.optional(probe)));
     let uses_apis = apis::read(lower, &reader.optional("uses_apis"));
-    let own_pools = pools_of(lower, &fields, &reader.optional("pool"), pools);
-    let (hpa, metrics) = hpa_of(lower, &header, &reader.optional("hpa"), fields.values.count("cpu"));
+    let own_pools = read_pools(lower, &fields, &reader.optional("pool"), pools);
+    let (hpa, metrics) = read_hpa(lower, &header, &reader.optional("hpa"), fields.values.count("cpu"));
     let kind = kind_of(&fields);
-    let volume = volume_of(lower, &header, kind, &reader.optional("volume"));
-    let pdb = pdb_of(lower, &header, &reader.optional("pdb"));
-    let rollout = rollout_of(lower, &header, (kind, keeper_of(&fields)), &reader.optional("rollout"));
-    let router = router_of(lower, &header, &reader.optional("router"));
-    let flaw = Fields::within(&FLAW, &reader.optional("flaw"));
+    let volume = read_volume(lower, &header, kind, &reader.optional("volume"));
+    let pdb = read_pdb(lower, &header, &reader.optional("pdb"));
+    let rollout = read_rollout(lower, &header, (kind, pod_owner_of(&fields)), &reader.optional("rollout"));
+    let router = read_router(lower, &header, &reader.optional("router"));
+    let flaw = Fields::read_or_defaults(&FLAW, &reader.optional("flaw"));
     lower.page.table(&format!("[{header}.flaw]"), &flaw.lines());
-    let balancer = balancer_of(lower, &header, &fields, &reader.optional("load_balancer"));
+    let balancer = read_load_balancer(lower, &header, &fields, &reader.optional("load_balancer"));
     let sidecar = reader.optional("sidecar");
     let traffic = reader.optional("traffic");
     reader.finish();
     let mut spec = spec_of(key.name.clone(), &fields);
     if sidecar.is_given() {
-        stand_beside(&mut spec, lower, &header, &sidecar);
+        apply_sidecar(&mut spec, lower, &header, &sidecar);
     }
     (spec.pool, spec.more_pools) = (own_pools.first().copied(), own_pools.into_iter().skip(1).collect());
     (spec.balancer, spec.rollout) = (balancer, rollout);
     (spec.flaw, spec.router) = (flaw_of(&flaw), router);
     spec.volume = volume;
     if spec.is_daemon() {
-        spec.replicas = nodes_of(&spec, pools, masters);
+        spec.replicas = daemon_set_node_count(&spec, pools, masters);
     }
     spec.hpa = hpa;
     [spec.readiness, spec.liveness, spec.startup] = probes;
     spec.uses_apis = uses_apis;
     let object = object.unwrap_or_else(|| super::ObjectName::of(&spec));
-    ReadApp { spec, header, traffic, pdb, fields, pods, role, object, limit, place: key.place, metrics }
+    ParsedApp { spec, header, traffic, pdb, fields, pods, role, object, limit, place: key.place, metrics }
 }
 
 /// Reads `sidecar`. Requests fail once either container stops, so if a regular (non-native) sidecar stops first, its
 /// preStop hook and SIGTERM handling replace the workload's.
-fn stand_beside(app: &mut AppSpec, lower: &mut Lower<'_>, header: &str, item: &Item<'_>) {
-    let fields = Fields::within(&SIDECAR, item);
+fn apply_sidecar(app: &mut AppSpec, lower: &mut ReadContext<'_>, header: &str, item: &Item<'_>) {
+    let fields = Fields::read_or_defaults(&SIDECAR, item);
     lower.page.table(&format!("[{header}.sidecar]"), &fields.lines());
     let values = &fields.values;
     let pre_stop = values.span("pre_stop");
@@ -190,26 +190,28 @@ fn stand_beside(app: &mut AppSpec, lower: &mut Lower<'_>, header: &str, item: &I
 }
 
 /// Resolves the node pools in a workload's `pool` key, sorted so that their written order does not matter.
-fn pools_of(lower: &Lower<'_>, fields: &Fields, item: &Item<'_>, pools: &[ReadPool]) -> Vec<PoolId> {
+fn read_pools(lower: &ReadContext<'_>, fields: &Fields, item: &Item<'_>, pools: &[ParsedPool]) -> Vec<PoolId> {
     let Some(values) = fields.optional("pool").filter(|values| values.given("pool").is_some()) else {
         return Vec::new();
     };
     let items = if item.is_string() { vec![item.clone()] } else { item.items() };
     let known = pools.iter().map(|pool| pool.spec.name.as_str());
-    let find = |(name, item): (&String, &Item<'_>)| reference(lower.problems, item, name, "node pool", known.clone());
+    let find =
+        |(name, item): (&String, &Item<'_>)| resolve_name(lower.problems, item, name, "node pool", known.clone());
     let mut found: Vec<PoolId> =
         values.names("pool").iter().zip(&items).filter_map(find).map(PoolId::from_index).collect();
     found.sort();
     found
 }
 
-fn probe_of(lower: &mut Lower<'_>, header: &str, name: &str, item: &Item<'_>) -> Option<ProbeSpec> {
+fn read_probe(lower: &mut ReadContext<'_>, header: &str, name: &str, item: &Item<'_>) -> Option<ProbeSpec> {
     if !item.is_given() || is_none(item) {
         let comment = if item.is_given() { String::new() } else { format!("  # default: {NONE_SOURCE}") };
         lower.page.line(&format!("{name} = \"{NONE}\"{comment}"));
         return None;
     }
-    let fields = item.table_or(NONE).map_or_else(|| Fields::defaults(&PROBE), |reader| Fields::whole(&PROBE, reader));
+    let fields =
+        item.table_or(NONE).map_or_else(|| Fields::defaults(&PROBE), |reader| Fields::read_all(&PROBE, reader));
     let values = &fields.values;
     lower
         .page
@@ -234,27 +236,27 @@ fn is_none(item: &Item<'_>) -> bool {
     item.is_string() && item.string() == Some(NONE)
 }
 
-fn pdb_of(lower: &mut Lower<'_>, header: &str, item: &Item<'_>) -> Option<Demand> {
+fn read_pdb(lower: &mut ReadContext<'_>, header: &str, item: &Item<'_>) -> Option<ParsedPdb> {
     if !item.is_given() || is_none(item) {
         let comment = if item.is_given() { String::new() } else { format!("  # default: {NONE_SOURCE}") };
         lower.page.line(&format!("pdb = \"{NONE}\"{comment}"));
         return None;
     }
     let mut reader = item.table_or(NONE)?;
-    let demand = budget::demand(&mut reader);
+    let demand = pdb::read_pdb(&mut reader);
     reader.finish();
     let demand = demand?;
     lower.page.table(&format!("[{header}.pdb]"), &demand.lines);
     Some(demand)
 }
 
-fn volume_of(lower: &mut Lower<'_>, header: &str, kind: WorkloadKind, item: &Item<'_>) -> Option<VolumeSpec> {
+fn read_volume(lower: &mut ReadContext<'_>, header: &str, kind: WorkloadKind, item: &Item<'_>) -> Option<VolumeSpec> {
     if !item.is_given() || is_none(item) {
         let comment = if item.is_given() { String::new() } else { format!("  # default: {NONE_SOURCE}") };
         lower.page.line(&format!("volume = \"{NONE}\"{comment}"));
         return None;
     }
-    let fields = Fields::whole(&VOLUME, item.table_or(NONE)?);
+    let fields = Fields::read_all(&VOLUME, item.table_or(NONE)?);
     let texts: Vec<String> = fields.lines().iter().map(|line| without_comment(line)).collect();
     lower.page.line(&format!("volume = {{ {} }}", texts.join(", ")));
     if matches!(kind, WorkloadKind::DaemonSet { .. }) {
@@ -268,7 +270,12 @@ fn volume_of(lower: &mut Lower<'_>, header: &str, kind: WorkloadKind, item: &Ite
     Some(VolumeSpec { on_node, attach: fields.values.dist("attach"), detach: fields.values.dist("detach") })
 }
 
-fn balancer_of(lower: &mut Lower<'_>, header: &str, fields: &Fields, item: &Item<'_>) -> Option<ServiceBalancerSpec> {
+fn read_load_balancer(
+    lower: &mut ReadContext<'_>,
+    header: &str,
+    fields: &Fields,
+    item: &Item<'_>,
+) -> Option<ServiceBalancerSpec> {
     if fields.values.choice("service") != "LoadBalancer" {
         if item.is_given() {
             let message = format!("`{header}.load_balancer` has no effect: the Service is of type ClusterIP");
@@ -277,8 +284,9 @@ fn balancer_of(lower: &mut Lower<'_>, header: &str, fields: &Fields, item: &Item
         }
         return None;
     }
-    let chosen = SERVICE_BALANCERS.read_or(item, lower.cloud.map(|cloud| cloud.balancer(is_local(item))));
-    lower.chose("load balancers for Services", &chosen);
+    let chosen = SERVICE_BALANCERS
+        .read_or(item, lower.cloud.map(|cloud| cloud.default_balancer(has_local_traffic_policy(item))));
+    lower.record_default_preset("load balancers for Services", &chosen);
     lower.page.table(&format!("[{header}.load_balancer]"), &chosen.lines());
     let values = &chosen.fields.values;
     Some(ServiceBalancerSpec {
@@ -305,7 +313,7 @@ fn balancer_of(lower: &mut Lower<'_>, header: &str, fields: &Fields, item: &Item
 }
 
 /// Whether a `load_balancer` table sets externalTrafficPolicy Local, for which some clouds use other health checks.
-fn is_local(item: &Item<'_>) -> bool {
+fn has_local_traffic_policy(item: &Item<'_>) -> bool {
     let Some(ValueKind::Table(table)) = item.value().map(|value| &value.kind) else { return false };
     let policy = table.get("external_traffic_policy").map(|value| &value.kind);
     matches!(policy, Some(ValueKind::String(policy)) if policy == "Local")
@@ -319,7 +327,7 @@ fn kind_of(fields: &Fields) -> WorkloadKind {
     }
 }
 
-fn keeper_of(fields: &Fields) -> Keeper {
+fn pod_owner_of(fields: &Fields) -> Keeper {
     match fields.values.choice("kind") {
         "Pod" => Keeper::Nobody,
         "Job" => Keeper::Job,
@@ -328,7 +336,7 @@ fn keeper_of(fields: &Fields) -> Keeper {
 }
 
 /// The number of nodes that a DaemonSet initially runs on.
-fn nodes_of(spec: &AppSpec, pools: &[ReadPool], (masters, schedulable): (u32, bool)) -> u32 {
+fn daemon_set_node_count(spec: &AppSpec, pools: &[ParsedPool], (masters, schedulable): (u32, bool)) -> u32 {
     let pools = pools.iter().enumerate();
     let suited = pools.filter(|(index, pool)| spec.suits(Some(PoolId::from_index(*index)), pool.spec.runs_apps));
     let workers: u32 = suited.map(|(_, pool)| pool.spec.count).fold(0, u32::saturating_add);
@@ -337,8 +345,8 @@ fn nodes_of(spec: &AppSpec, pools: &[ReadPool], (masters, schedulable): (u32, bo
 }
 
 /// Reads a workload's update strategy from `rollout`. Bare pods and Jobs cannot have one.
-fn rollout_of(
-    lower: &mut Lower<'_>,
+fn read_rollout(
+    lower: &mut ReadContext<'_>,
     header: &str,
     (kind, keeper): (WorkloadKind, Keeper),
     item: &Item<'_>,
@@ -355,7 +363,7 @@ fn rollout_of(
         WorkloadKind::StatefulSet { .. } => &STATEFUL_ROLLOUT,
         WorkloadKind::DaemonSet { .. } => &DAEMON_ROLLOUT,
     };
-    let fields = Fields::within(section, item);
+    let fields = Fields::read_or_defaults(section, item);
     lower.page.table(&format!("[{header}.rollout]"), &fields.lines());
     let values = &fields.values;
     let common = RolloutSpec {
@@ -387,7 +395,7 @@ fn rollout_of(
     }
 }
 
-fn router_of(lower: &mut Lower<'_>, header: &str, item: &Item<'_>) -> Option<RouterSpec> {
+fn read_router(lower: &mut ReadContext<'_>, header: &str, item: &Item<'_>) -> Option<RouterSpec> {
     if !item.is_given() || is_none(item) {
         return None;
     }
@@ -438,7 +446,7 @@ fn spec_of(name: String, fields: &Fields) -> AppSpec {
     AppSpec {
         name,
         kind: kind_of(fields),
-        keeper: keeper_of(fields),
+        keeper: pod_owner_of(fields),
         replicas: values.count("replicas") as u32,
         critical: values.flag("critical"),
         priority: match values.flag("critical") {

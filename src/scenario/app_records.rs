@@ -1,17 +1,17 @@
 //! Setting definitions for `[app.NAME]` and its nested tables, except `traffic`, `rollout` and `load_balancer`.
 
-use super::record::{POD_RARE, count, dist, estimate, flag, period, resource, setting, span, table};
-use super::section::{Optional, Presets, Section};
+use super::record::{POD_WARN_BELOW, count, dist, estimate, flag, period, resource, setting, span, table};
+use super::section::{OptionalSetting, Presets, Section};
 use crate::base::Span;
 use crate::config::quantity::LONGEST;
 use crate::config::{Kind, Resource, Setting};
 
-const APPS: &str = "kubernetes pkg/apis/apps/v1/defaults.go";
-const CORE: &str = "kubernetes pkg/apis/core/v1/defaults.go";
+const APPS_SOURCE: &str = "kubernetes pkg/apis/apps/v1/defaults.go";
+const CORE_SOURCE: &str = "kubernetes pkg/apis/core/v1/defaults.go";
 
 /// The top-level settings of `[app.NAME]`.
 pub(super) static APP: Section = Section {
-    entry: &table("app", "A workload and its Service.", &APP_SETTINGS, &[APPS, CORE]),
+    entry: &table("app", "A workload and its Service.", &APP_SETTINGS, &[APPS_SOURCE, CORE_SOURCE]),
     optionals: &[&POOL, &CONCURRENCY, &LATENCY_BUSY, &RESTART_AT],
 };
 static APP_SETTINGS: [Setting; 26] = [
@@ -29,7 +29,7 @@ static APP_SETTINGS: [Setting; 26] = [
         (0, u32::MAX as u64),
         "1",
         "Number of pods (spec.replicas); at most 3,000,000 across all workloads. Ignored for a DaemonSet.",
-        APPS,
+        APPS_SOURCE,
     ),
     setting(
         "pod_management",
@@ -37,7 +37,7 @@ static APP_SETTINGS: [Setting; 26] = [
         "\"OrderedReady\"",
         "podManagementPolicy of a StatefulSet: `OrderedReady` creates each pod once the previous one is Ready; \
          `Parallel` creates all pods at once.",
-        APPS,
+        APPS_SOURCE,
     ),
     flag(
         "tolerate_all",
@@ -69,14 +69,14 @@ static APP_SETTINGS: [Setting; 26] = [
         "kubernetes pkg/apis/scheduling/types.go: DefaultPriorityWhenNoDefaultClassExists",
     ),
     resource(
-        ("cpu", Resource::Cpu, POD_RARE),
+        ("cpu", Resource::Cpu, POD_WARN_BELOW),
         (0, 1_000_000),
         "100",
         "CPU request of each pod (resources.requests.cpu).",
         "kubernetes pkg/scheduler/util/non_zero.go: the value that scoring assumes for a pod without a CPU request",
     ),
     resource(
-        ("memory", Resource::Memory, POD_RARE),
+        ("memory", Resource::Memory, POD_WARN_BELOW),
         (0, 100_000_000),
         "200",
         "Memory request of each pod (resources.requests.memory).",
@@ -125,7 +125,7 @@ static APP_SETTINGS: [Setting; 26] = [
         "grace",
         "\"30s\"",
         "Time that a pod has to shut down, including its preStop hook, before SIGKILL (terminationGracePeriodSeconds).",
-        CORE,
+        CORE_SOURCE,
     ),
     setting(
         "on_sigterm",
@@ -167,7 +167,7 @@ static APP_SETTINGS: [Setting; 26] = [
         "\"ClusterIP\"",
         "Type of the workload's Service: `ClusterIP` is reachable only inside the cluster; `LoadBalancer` adds an \
          external load balancer.",
-        CORE,
+        CORE_SOURCE,
     ),
     setting(
         "addon",
@@ -191,7 +191,7 @@ static APP_SETTINGS: [Setting; 26] = [
         "false",
         "Whether the pods use hostNetwork, which implies `host_port`. On a new node they can start before the pod \
          network is ready.",
-        CORE,
+        CORE_SOURCE,
     ),
     dist(
         "latency",
@@ -206,8 +206,8 @@ static APP_SETTINGS: [Setting; 26] = [
         "rollproof's choice: pods have no warm-up period unless the scenario sets one",
     ),
 ];
-static POOL: Optional = Optional {
-    entry: table("pool", Optional::ABOUT, &POOL_SETTING, &["kubernetes: nodeSelector"]),
+static POOL: OptionalSetting = OptionalSetting {
+    entry: table("pool", OptionalSetting::ABOUT, &POOL_SETTING, &["kubernetes: nodeSelector"]),
     word: "any",
     absent: true,
 };
@@ -219,8 +219,8 @@ static POOL_SETTING: [Setting; 1] = [setting(
      true`.",
     "kubernetes: a pod without a nodeSelector can run on any node",
 )];
-static CONCURRENCY: Optional = Optional {
-    entry: table("concurrency", Optional::ABOUT, &CONCURRENCY_SETTING, &["rollproof"]),
+static CONCURRENCY: OptionalSetting = OptionalSetting {
+    entry: table("concurrency", OptionalSetting::ABOUT, &CONCURRENCY_SETTING, &["rollproof"]),
     word: "none",
     absent: true,
 };
@@ -232,8 +232,8 @@ static CONCURRENCY_SETTING: [Setting; 1] = [count(
      limit.",
     "Go net/http: one goroutine per connection, with no limit",
 )];
-static LATENCY_BUSY: Optional = Optional {
-    entry: table("latency-busy", Optional::ABOUT, &LATENCY_BUSY_SETTING, &["Linux sched(7)"]),
+static LATENCY_BUSY: OptionalSetting = OptionalSetting {
+    entry: table("latency-busy", OptionalSetting::ABOUT, &LATENCY_BUSY_SETTING, &["Linux sched(7)"]),
     word: "none",
     absent: true,
 };
@@ -245,8 +245,8 @@ static LATENCY_BUSY_SETTING: [Setting; 1] = [dist(
     "Linux sched(7): a runnable thread waits for other threads on its CPU; nodes have dedicated CPUs unless this is \
      set",
 )];
-static RESTART_AT: Optional = Optional {
-    entry: table("restart-at", Optional::ABOUT, &RESTART_AT_SETTING, &["kubectl rollout restart"]),
+static RESTART_AT: OptionalSetting = OptionalSetting {
+    entry: table("restart-at", OptionalSetting::ABOUT, &RESTART_AT_SETTING, &["kubectl rollout restart"]),
     word: "never",
     absent: true,
 };
@@ -260,38 +260,43 @@ static RESTART_AT_SETTING: [Setting; 1] = [span(
 
 /// The settings of a workload's `readiness`, `liveness` and `startup` probes.
 pub(super) static PROBE: Section = Section {
-    entry: &table("probe", "A readiness, liveness or startup probe that the kubelet runs.", &PROBE_SETTINGS, &[CORE]),
+    entry: &table(
+        "probe",
+        "A readiness, liveness or startup probe that the kubelet runs.",
+        &PROBE_SETTINGS,
+        &[CORE_SOURCE],
+    ),
     optionals: &[],
 };
-const SECOND: Kind = Kind::Duration { min: Span::secs(1), max: LONGEST };
+const AT_LEAST_ONE_SECOND: Kind = Kind::Duration { min: Span::secs(1), max: LONGEST };
 static PROBE_SETTINGS: [Setting; 5] = [
     span(
         "initial_delay",
         "\"0s\"",
         "Delay between the container's start and the first probe (initialDelaySeconds).",
-        CORE,
+        CORE_SOURCE,
     ),
-    setting("period", SECOND, "\"10s\"", "Interval between probes (periodSeconds).", CORE),
+    setting("period", AT_LEAST_ONE_SECOND, "\"10s\"", "Interval between probes (periodSeconds).", CORE_SOURCE),
     setting(
         "timeout",
-        SECOND,
+        AT_LEAST_ONE_SECOND,
         "\"1s\"",
         "Time after which an unanswered probe counts as failed (timeoutSeconds).",
-        CORE,
+        CORE_SOURCE,
     ),
     count(
         ("success_threshold", "successes"),
         (1, 1000),
         "1",
         "Consecutive successes needed for the probe to pass (successThreshold).",
-        CORE,
+        CORE_SOURCE,
     ),
     count(
         ("failure_threshold", "failures"),
         (1, 1000),
         "3",
         "Consecutive failures needed for the probe to fail (failureThreshold).",
-        CORE,
+        CORE_SOURCE,
     ),
 ];
 /// The source cited when a workload defaults to having no probe, PodDisruptionBudget, HPA or volume.
@@ -369,18 +374,18 @@ pub(super) static HPA: Section = Section {
         "hpa",
         "A HorizontalPodAutoscaler (HPA) for the workload.",
         &HPA_SETTINGS,
-        &[AUTOSCALING, "metrics-server README.md"],
+        &[HPA_SOURCE, "metrics-server README.md"],
     ),
     optionals: &[&HPA_TARGET, &HPA_METRICS],
 };
-const AUTOSCALING: &str = "kubernetes pkg/apis/autoscaling/v2/defaults.go";
+const HPA_SOURCE: &str = "kubernetes pkg/apis/autoscaling/v2/defaults.go";
 static HPA_SETTINGS: [Setting; 4] = [
     count(
         ("min", "pods"),
         (1, 1_000_000),
         "1",
         "Lowest number of replicas that the HPA scales down to (minReplicas).",
-        AUTOSCALING,
+        HPA_SOURCE,
     ),
     count(
         ("max", "pods"),
@@ -394,7 +399,7 @@ static HPA_SETTINGS: [Setting; 4] = [
         Kind::Ratio,
         "0.8",
         "The HPA's target CPU usage, as a fraction of each pod's CPU request (averageUtilization).",
-        AUTOSCALING,
+        HPA_SOURCE,
     ),
     period(
         "cpu_time",
@@ -403,8 +408,8 @@ static HPA_SETTINGS: [Setting; 4] = [
         estimate!("a request uses as much CPU time as a small web server takes to answer it"),
     ),
 ];
-static HPA_TARGET: Optional = Optional {
-    entry: table("target", Optional::ABOUT, &HPA_TARGET_SETTING, &[AUTOSCALING]),
+static HPA_TARGET: OptionalSetting = OptionalSetting {
+    entry: table("target", OptionalSetting::ABOUT, &HPA_TARGET_SETTING, &[HPA_SOURCE]),
     word: "cpu",
     absent: true,
 };
@@ -415,8 +420,8 @@ static HPA_TARGET_SETTING: [Setting; 1] = [setting(
     "The HPA's target in requests per second per pod (averageValue). `cpu` uses `target_cpu` instead.",
     "kubernetes: a per-pod request rate is a custom metric and needs a metrics adapter",
 )];
-static HPA_METRICS: Optional = Optional {
-    entry: table("metrics", Optional::ABOUT, &HPA_METRICS_SETTING, &["metrics-server README.md"]),
+static HPA_METRICS: OptionalSetting = OptionalSetting {
+    entry: table("metrics", OptionalSetting::ABOUT, &HPA_METRICS_SETTING, &["metrics-server README.md"]),
     word: "always",
     absent: true,
 };
@@ -437,37 +442,38 @@ pub(super) static ROUTERS: Presets = Presets {
     source: "rollproof's choice: the default ingress controller is ingress-nginx, because it is the most common",
 };
 static NGINX: Section = Section {
-    entry: &table("nginx", "The ingress-nginx controller.", &NGINX_SETTINGS, &[NGINX_MAIN, NGINX_CONFIG, NGINX_LUA]),
+    entry: &table("nginx", "The ingress-nginx controller.", &NGINX_SETTINGS, &[NGINX_FLAGS, NGINX_CONFIG, NGINX_LUA]),
     optionals: &[],
 };
 static ENVOY: Section = Section {
     entry: &table("envoy", "Envoy, with endpoint updates pushed by its control plane.", &ENVOY_SETTINGS, &[ENVOY_DOCS]),
     optionals: &[],
 };
-const NGINX_MAIN: &str = "ingress-nginx pkg/flags/flags.go: --sync-rate-limit 0.3";
+const NGINX_FLAGS: &str = "ingress-nginx pkg/flags/flags.go: --sync-rate-limit 0.3";
 const NGINX_LUA: &str = "ingress-nginx rootfs/etc/nginx/lua/balancer.lua: BACKENDS_SYNC_INTERVAL 1";
 const NGINX_CONFIG: &str = "ingress-nginx docs/user-guide/nginx-configuration/configmap.md";
 const ENVOY_DOCS: &str =
     "Envoy docs: EDS updates are applied as they arrive; no retries unless a route configures them";
-const SYNC_GAP: &str = "Minimum interval between the ingress controller's endpoint syncs; 0s means no limit.";
-const APPLY: &str = "Time from the start of an endpoint sync until the ingress controller routes to the new endpoints.";
-const NEXT_TRIES: &str = "Number of other backend pods to try when a pod is unreachable or, for idempotent requests, \
-    fails mid-request (proxy_next_upstream error timeout).";
-const CONNECT_TIMEOUT: &str = "Timeout for the ingress controller's connection attempt to a backend pod.";
-const KEEPS: &str = "Whether the ingress controller uses keep-alive connections to backend pods.";
+const SYNC_GAP_HELP: &str = "Minimum interval between the ingress controller's endpoint syncs; 0s means no limit.";
+const APPLY_HELP: &str =
+    "Time from the start of an endpoint sync until the ingress controller routes to the new endpoints.";
+const NEXT_TRIES_HELP: &str = "Number of other backend pods to try when a pod is unreachable or, for idempotent \
+    requests, fails mid-request (proxy_next_upstream error timeout).";
+const CONNECT_TIMEOUT_HELP: &str = "Timeout for the ingress controller's connection attempt to a backend pod.";
+const KEEP_ALIVE_HELP: &str = "Whether the ingress controller uses keep-alive connections to backend pods.";
 static NGINX_SETTINGS: [Setting; 5] = [
-    span("sync_gap", "\"3333ms\"", SYNC_GAP, NGINX_MAIN),
-    dist("apply", "{ uniform = [\"0s\", \"1s\"] }", APPLY, NGINX_LUA),
-    count(("next_tries", "tries"), (0, 100), "2", NEXT_TRIES, NGINX_CONFIG),
-    period("connect_timeout", "\"5s\"", CONNECT_TIMEOUT, NGINX_CONFIG),
-    flag("keeps", "true", KEEPS, NGINX_CONFIG),
+    span("sync_gap", "\"3333ms\"", SYNC_GAP_HELP, NGINX_FLAGS),
+    dist("apply", "{ uniform = [\"0s\", \"1s\"] }", APPLY_HELP, NGINX_LUA),
+    count(("next_tries", "tries"), (0, 100), "2", NEXT_TRIES_HELP, NGINX_CONFIG),
+    period("connect_timeout", "\"5s\"", CONNECT_TIMEOUT_HELP, NGINX_CONFIG),
+    flag("keeps", "true", KEEP_ALIVE_HELP, NGINX_CONFIG),
 ];
 static ENVOY_SETTINGS: [Setting; 5] = [
-    span("sync_gap", "\"0s\"", SYNC_GAP, ENVOY_DOCS),
-    dist("apply", "\"100ms\"", APPLY, "Istio: PILOT_DEBOUNCE_AFTER 100ms"),
-    count(("next_tries", "tries"), (0, 100), "0", NEXT_TRIES, ENVOY_DOCS),
-    period("connect_timeout", "\"5s\"", CONNECT_TIMEOUT, "Envoy cluster.connect_timeout: 5s"),
-    flag("keeps", "true", KEEPS, ENVOY_DOCS),
+    span("sync_gap", "\"0s\"", SYNC_GAP_HELP, ENVOY_DOCS),
+    dist("apply", "\"100ms\"", APPLY_HELP, "Istio: PILOT_DEBOUNCE_AFTER 100ms"),
+    count(("next_tries", "tries"), (0, 100), "0", NEXT_TRIES_HELP, ENVOY_DOCS),
+    period("connect_timeout", "\"5s\"", CONNECT_TIMEOUT_HELP, "Envoy cluster.connect_timeout: 5s"),
+    flag("keeps", "true", KEEP_ALIVE_HELP, ENVOY_DOCS),
 ];
 
 /// The settings of `[app.NAME.flaw]`: defects of a workload's new version.
@@ -476,45 +482,46 @@ pub(super) static FLAW: Section = Section {
         "flaw",
         "Defects to simulate in each new version (pod template) of the workload.",
         &FLAW_SETTINGS,
-        &[SOUND],
+        &[NO_DEFECTS_SOURCE],
     ),
     optionals: &[],
 };
-const SOUND: &str = "rollproof's choice: a workload's new version has no defects unless the scenario sets them";
+const NO_DEFECTS_SOURCE: &str =
+    "rollproof's choice: a workload's new version has no defects unless the scenario sets them";
 static FLAW_SETTINGS: [Setting; 3] = [
     flag(
         "never_ready",
         "false",
         "Whether the new version never opens its port, so that its pods never pass a readiness probe.",
-        SOUND,
+        NO_DEFECTS_SOURCE,
     ),
     setting(
         "errors",
         Kind::Ratio,
         "0",
         "Fraction of requests that pods of the new version answer with a 5xx error.",
-        SOUND,
+        NO_DEFECTS_SOURCE,
     ),
     count(
         ("slower", "times"),
         (1, 1000),
         "1",
         "Factor by which the new version's request latency exceeds the old version's.",
-        SOUND,
+        NO_DEFECTS_SOURCE,
     ),
 ];
 
 /// The settings of a PodDisruptionBudget (`pdb` or `[[budget]]`), except `min_available` and `max_unavailable`.
-pub(super) static BUDGET: Section = Section {
+pub(super) static PDB: Section = Section {
     entry: &table(
         "pdb",
         "A PodDisruptionBudget (PDB). Set either `min_available` or `max_unavailable`.",
-        &BUDGET_SETTINGS,
+        &PDB_SETTINGS,
         &["kubernetes KEP-3017"],
     ),
     optionals: &[],
 };
-static BUDGET_SETTINGS: [Setting; 1] = [setting(
+static PDB_SETTINGS: [Setting; 1] = [setting(
     "unhealthy_pod_eviction",
     Kind::Choice(&["IfHealthyBudget", "AlwaysAllow"]),
     "\"IfHealthyBudget\"",

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value as Json, json};
 
-use super::context::{Lower, closed};
+use super::context::{ReadContext, closed_object};
 use crate::base::CollectMap;
 use crate::config::printed::printed_value;
 use crate::config::{Item, Place, Reader, SourceId, Table, Value, ValueKind};
@@ -15,7 +15,7 @@ use crate::config::{Item, Place, Reader, SourceId, Table, Value, ValueKind};
 /// The top-level key of the `[assumed]` table.
 pub(crate) const ASSUMED: &str = "assumed";
 /// The key of an entry that lists the workloads, client groups or node pools that it applies to.
-const OF: &str = "of";
+const SUBJECTS_KEY: &str = "of";
 /// The key of the `[strategy]` table, which is also the only subject of [`Topic::Strategy`].
 const STRATEGY: &str = "strategy";
 
@@ -81,8 +81,9 @@ impl Topic {
         match self {
             Topic::Strategy => child(root, STRATEGY).map(|table| (STRATEGY.to_owned(), table)).into_iter().collect(),
             Topic::NodeCount | Topic::NodeSize => {
-                let pools = root.get_mut("node_pool").and_then(array).into_iter().flatten().filter_map(table);
-                pools.filter_map(|pool| Some((string(pool.get("name")?)?.to_owned(), pool))).collect()
+                let pools =
+                    root.get_mut("node_pool").and_then(as_array_mut).into_iter().flatten().filter_map(as_table_mut);
+                pools.filter_map(|pool| Some((as_str(pool.get("name")?)?.to_owned(), pool))).collect()
             }
             Topic::PreStop | Topic::Sigterm | Topic::StartUp => children(root, "app").collect(),
             Topic::LoadBalancer => {
@@ -107,42 +108,42 @@ pub(crate) struct Assumed {
     pub(crate) of: Vec<String>,
 }
 
-fn table(value: &mut Value) -> Option<&mut Table> {
+fn as_table_mut(value: &mut Value) -> Option<&mut Table> {
     let ValueKind::Table(table) = &mut value.kind else { return None };
     Some(table)
 }
 
-fn array(value: &mut Value) -> Option<&mut Vec<Value>> {
+fn as_array_mut(value: &mut Value) -> Option<&mut Vec<Value>> {
     let ValueKind::Array(items) = &mut value.kind else { return None };
     Some(items)
 }
 
-fn string(value: &Value) -> Option<&str> {
+fn as_str(value: &Value) -> Option<&str> {
     let ValueKind::String(text) = &value.kind else { return None };
     Some(text)
 }
 
 fn child<'t>(parent: &'t mut Table, key: &str) -> Option<&'t mut Table> {
-    table(parent.get_mut(key)?)
+    as_table_mut(parent.get_mut(key)?)
 }
 
 /// The named tables in `parent.key`.
 fn children<'t>(parent: &'t mut Table, key: &'static str) -> impl Iterator<Item = (String, &'t mut Table)> {
     let entries = child(parent, key).into_iter().flat_map(|table| &mut table.entries);
-    entries.filter_map(|(key, value)| Some((key.name.clone(), table(value)?)))
+    entries.filter_map(|(key, value)| Some((key.name.clone(), as_table_mut(value)?)))
 }
 
 /// Removes the `[assumed]` entries (values that the import guessed) for keys that the user has since set. A value from
 /// any source other than `file` is an override, and counts as set even if it equals the assumed one. Malformed entries
 /// are left for [`read`] to report.
-pub(super) fn forget_known(root: &mut Table, file: Option<SourceId>) {
+pub(super) fn remove_user_set(root: &mut Table, file: Option<SourceId>) {
     let Some(mut assumed) = child(root, ASSUMED).cloned() else { return };
     let is_override = |value: &Value| matches!((value.place, file), (Place::At(from, _), Some(file)) if from != file);
     for topic in Topic::ALL {
-        let Some(entries) = assumed.get_mut(topic.id()).and_then(array) else { continue };
+        let Some(entries) = assumed.get_mut(topic.id()).and_then(as_array_mut) else { continue };
         let subjects: BTreeMap<String, &mut Table> = topic.subjects(root).into_iter().collect_map();
         entries.retain_mut(|entry| {
-            let Some(entry) = table(entry) else { return true };
+            let Some(entry) = as_table_mut(entry) else { return true };
             let values: Vec<Option<String>> =
                 topic.keys().iter().map(|key| entry.get(key).map(printed_value)).collect();
             let is_unchanged = |name: &str| {
@@ -153,48 +154,48 @@ pub(super) fn forget_known(root: &mut Table, file: Option<SourceId>) {
                     })
                 })
             };
-            match entry.get_mut(OF).and_then(array) {
+            match entry.get_mut(SUBJECTS_KEY).and_then(as_array_mut) {
                 Some(names) => {
-                    names.retain(|name| string(name).is_none_or(is_unchanged));
+                    names.retain(|name| as_str(name).is_none_or(is_unchanged));
                     !names.is_empty()
                 }
                 None => topic != Topic::Strategy || is_unchanged(STRATEGY),
             }
         });
     }
-    assumed.entries.retain_mut(|(_, entries)| array(entries).is_none_or(|entries| !entries.is_empty()));
+    assumed.entries.retain_mut(|(_, entries)| as_array_mut(entries).is_none_or(|entries| !entries.is_empty()));
     if let Some(table) = child(root, ASSUMED) {
         *table = assumed;
     }
 }
 
 /// Reads `[assumed]`, in the order of [`Topic::ALL`].
-pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>) -> Vec<Assumed> {
+pub(super) fn read(lower: &mut ReadContext<'_>, item: &Item<'_>) -> Vec<Assumed> {
     let Some(mut reader) = item.table() else { return Vec::new() };
     lower.page.header("[assumed]");
     let mut all = Vec::new();
     for topic in Topic::ALL {
         let entries = reader.optional(topic.id());
-        lower.page.given(topic.id(), &entries);
-        all.extend(entries.tables().into_iter().map(|reader| entry(topic, reader)));
+        lower.page.line_if_set(topic.id(), &entries);
+        all.extend(entries.tables().into_iter().map(|reader| read_entry(topic, reader)));
     }
     reader.finish();
     all
 }
 
-fn entry(topic: Topic, mut reader: Reader<'_>) -> Assumed {
+fn read_entry(topic: Topic, mut reader: Reader<'_>) -> Assumed {
     let values = topic.keys().iter().filter_map(|key| Some((*key, printed_value(reader.required(key).value()?))));
     let values = values.collect();
     let of = match topic == Topic::Strategy {
         true => vec![STRATEGY.to_owned()],
-        false => reader.required(OF).items().iter().filter_map(Item::string).map(str::to_owned).collect(),
+        false => reader.required(SUBJECTS_KEY).items().iter().filter_map(Item::string).map(str::to_owned).collect(),
     };
     reader.finish();
     Assumed { topic, values, of }
 }
 
 /// A phrase that describes a topic in the JSON Schema.
-const fn subject_matter(topic: Topic) -> &'static str {
+const fn topic_description(topic: Topic) -> &'static str {
     match topic {
         Topic::Strategy => "which tool upgrades the cluster",
         Topic::NodeCount => "the number of nodes in a node pool",
@@ -213,7 +214,8 @@ pub(super) fn schema() -> Json {
     let of = "The workloads, client groups (WORKLOAD/GROUP) or node pools that have the assumed value.";
     let of = json!({ "type": "array", "items": { "type": "string" }, "description": of });
     let entries = |topic: Topic| {
-        let about = format!("The import assumed {}, because the manifests do not specify it.", subject_matter(topic));
+        let about =
+            format!("The import assumed {}, because the manifests do not specify it.", topic_description(topic));
         let value = |key: &&'static str| {
             (
                 *key,
@@ -221,12 +223,12 @@ pub(super) fn schema() -> Json {
             )
         };
         let mut keys: Vec<(&str, Json)> = topic.keys().iter().map(value).collect();
-        keys.extend((topic != Topic::Strategy).then(|| (OF, of.clone())));
+        keys.extend((topic != Topic::Strategy).then(|| (SUBJECTS_KEY, of.clone())));
         let required: Vec<&str> = keys.iter().map(|(key, _)| *key).collect();
-        let entry = closed(keys.into_iter().collect(), &required);
+        let entry = closed_object(keys.into_iter().collect(), &required);
         (topic.id().to_owned(), json!({ "type": "array", "items": entry, "description": about }))
     };
-    let mut schema = closed(Json::Object(Topic::ALL.into_iter().map(entries).collect::<Map<_, _>>()), &[]);
+    let mut schema = closed_object(Json::Object(Topic::ALL.into_iter().map(entries).collect::<Map<_, _>>()), &[]);
     schema["description"] = json!(
         "Values that an import chose because the input did not give them. An entry stops applying once its value is \
          edited or overridden."

@@ -5,7 +5,7 @@ use super::section::{Presets, Section};
 use crate::config::{Kind, Setting};
 
 /// Defaults, with their sources, for how a load balancer retries a connection that a target refuses or ignores.
-pub(super) struct Retry {
+pub(super) struct RetryDefaults {
     pub(super) next_tries: &'static str,
     pub(super) tries_source: &'static str,
     pub(super) connect_timeout: &'static str,
@@ -13,7 +13,7 @@ pub(super) struct Retry {
 }
 
 /// AWS documents that a Classic ELB retries, but not how often or after what timeout.
-pub(super) const ELB_RETRY: Retry = Retry {
+pub(super) const ELB_RETRY: RetryDefaults = RetryDefaults {
     next_tries: "2",
     tries_source: "AWS Classic Load Balancers user guide, BackendConnectionErrors: failed connections are retried, so \
         errors can outnumber requests; the retry count is rollproof's estimate",
@@ -23,7 +23,7 @@ pub(super) const ELB_RETRY: Retry = Retry {
          instances behind it rebooted"
     ),
 };
-pub(super) const NLB_RETRY: Retry = Retry {
+pub(super) const NLB_RETRY: RetryDefaults = RetryDefaults {
     next_tries: "0",
     tries_source: "AWS Network Load Balancers user guide: all packets of a flow go to the target chosen by the flow \
         hash",
@@ -33,7 +33,7 @@ pub(super) const NLB_RETRY: Retry = Retry {
 };
 
 /// Defines the `next_tries` and `connect_timeout` settings with the given defaults.
-pub(super) const fn retry(own: &Retry) -> [Setting; 2] {
+pub(super) const fn retry_settings(own: &RetryDefaults) -> [Setting; 2] {
     [
         count(
             ("next_tries", "tries"),
@@ -62,7 +62,7 @@ pub(super) static API_BALANCERS: Presets = Presets {
 };
 
 /// The defaults of one API load balancer preset, as TOML values, and their sources.
-struct Api {
+struct ApiBalancerDefaults {
     source: &'static str,
     balance: &'static str,
     balance_source: &'static str,
@@ -71,7 +71,7 @@ struct Api {
     timeout: &'static str,
     threshold: &'static str,
     connect_retry: &'static str,
-    retry: Retry,
+    retry: RetryDefaults,
     propagation: &'static str,
     propagation_source: &'static str,
     deregistration: &'static str,
@@ -85,10 +85,10 @@ struct Api {
 const NO_LEASE: &str =
     "rollproof's choice: the lease duration is unused for this load balancer, because only a virtual IP has a lease";
 
-const fn api(own: &Api) -> [Setting; 14] {
+const fn api_settings(own: &ApiBalancerDefaults) -> [Setting; 14] {
     let source = own.source;
-    let [next_tries, connect_timeout] = retry(&own.retry);
-    let [propagation, deregistration, lease] = lags(own);
+    let [next_tries, connect_timeout] = retry_settings(&own.retry);
+    let [propagation, deregistration, lease] = delay_settings(own);
     [
         setting(
             "balance",
@@ -154,7 +154,7 @@ const fn api(own: &Api) -> [Setting; 14] {
 }
 
 /// Defines the settings for how long a change in health or registration takes to affect new connections.
-const fn lags(own: &Api) -> [Setting; 3] {
+const fn delay_settings(own: &ApiBalancerDefaults) -> [Setting; 3] {
     [
         dist(
             "propagation",
@@ -188,7 +188,7 @@ static ELB_CLASSIC: Section = Section {
     optionals: &[],
 };
 const KOPS_ELB: &str = "kops release-1.18 pkg/model/awsmodel/api_loadbalancer.go";
-static ELB_CLASSIC_SETTINGS: [Setting; 14] = api(&Api {
+static ELB_CLASSIC_SETTINGS: [Setting; 14] = api_settings(&ApiBalancerDefaults {
     source: KOPS_ELB,
     balance: "\"random\"",
     balance_source: "AWS Classic Load Balancers user guide: each load balancer node runs its own round robin for TCP \
@@ -218,7 +218,7 @@ static NLB: Section = Section {
     optionals: &[],
 };
 const KOPS_NLB: &str = "kops pkg/model/awsmodel/api_loadbalancer.go; AWS NLB documentation";
-static NLB_SETTINGS: [Setting; 14] = api(&Api {
+static NLB_SETTINGS: [Setting; 14] = api_settings(&ApiBalancerDefaults {
     source: KOPS_NLB,
     balance: "\"random\"",
     balance_source: "AWS Network Load Balancers user guide: targets are chosen by flow hash",
@@ -249,13 +249,13 @@ static HAPROXY: Section = Section {
 };
 const HAPROXY_DOC: &str =
     "HAProxy 2.6 configuration manual: inter 2s, 3 retries 1 s apart; fall 2, on-marked-down shutdown-sessions";
-const HAPROXY_RETRY: Retry = Retry {
+const HAPROXY_RETRY: RetryDefaults = RetryDefaults {
     next_tries: "0",
     tries_source: "HAProxy 2.6 configuration manual: all retries go to the same server without option redispatch",
     connect_timeout: "\"5s\"",
     timeout_source: "kubeadm docs/ha-considerations.md: timeout connect 5s",
 };
-static HAPROXY_SETTINGS: [Setting; 14] = api(&Api {
+static HAPROXY_SETTINGS: [Setting; 14] = api_settings(&ApiBalancerDefaults {
     source: HAPROXY_DOC,
     balance: "\"round-robin\"",
     balance_source: "HAProxy 2.6 configuration manual, balance: roundrobin by default",
@@ -284,11 +284,11 @@ static NO_BALANCER: Section = Section {
     optionals: &[],
 };
 const DNS: &str = "kops dns-controller/pkg/dns/dnscontroller.go: DNS records have a TTL of 60 s";
-const DIALS: &str =
+const GO_DIALER: &str =
     "Go net.Dialer: tries each resolved address in turn, splitting a 30 s timeout over three control-plane nodes";
-const DNS_RETRY: Retry =
-    Retry { next_tries: "2", tries_source: DIALS, connect_timeout: "\"10s\"", timeout_source: DIALS };
-static NO_BALANCER_SETTINGS: [Setting; 14] = api(&Api {
+const DNS_RETRY: RetryDefaults =
+    RetryDefaults { next_tries: "2", tries_source: GO_DIALER, connect_timeout: "\"10s\"", timeout_source: GO_DIALER };
+static NO_BALANCER_SETTINGS: [Setting; 14] = api_settings(&ApiBalancerDefaults {
     source: DNS,
     balance: "\"random\"",
     balance_source: "DNS round robin: the order of the addresses changes with each response",
@@ -318,14 +318,14 @@ static KUBE_VIP: Section = Section {
 };
 const KUBE_VIP_LEASE: &str = "kube-vip cmd/kube-vip.go and pkg/election: lease duration 15 s, renew deadline 10 s, \
     retry period 2 s; the lease is released on graceful shutdown";
-const ONE_HOLDER: Retry = Retry {
+const VIRTUAL_IP_RETRY: RetryDefaults = RetryDefaults {
     next_tries: "0",
     tries_source: "only one control-plane node serves a virtual IP at a time, so there is no other target to try",
     connect_timeout: "\"4s\"",
     timeout_source: "rollproof's choice: the connect timeout is copied from the Classic ELB, and matters only if \
                      `next_tries` is above 0",
 };
-static KUBE_VIP_SETTINGS: [Setting; 14] = api(&Api {
+static KUBE_VIP_SETTINGS: [Setting; 14] = api_settings(&ApiBalancerDefaults {
     source: "kube-vip renews its lease through the local API server every 2 s and gives up after 10 to 15 s",
     balance: "\"held\"",
     balance_source: KUBE_VIP_LEASE,
@@ -334,7 +334,7 @@ static KUBE_VIP_SETTINGS: [Setting; 14] = api(&Api {
     timeout: "\"2s\"",
     threshold: "7",
     connect_retry: "\"0s\"",
-    retry: ONE_HOLDER,
+    retry: VIRTUAL_IP_RETRY,
     propagation: "{ uniform = [\"0s\", \"2400ms\"] }",
     propagation_source: "client-go leaderelection: standby candidates retry every 2 s, with a jitter factor of 1.2",
     deregistration: "{ uniform = [\"0s\", \"2400ms\"] }",
@@ -358,7 +358,7 @@ const KUBEADM_HA: &str =
     "kubeadm docs/ha-considerations.md: a check every 3 s, fall 10, rise 2, priorities 101 and 100";
 const VRRP: &str = "RFC 5798: advertisements are 1 s apart; failover takes three missed ones plus the skew time (0.6 \
     s at priority 100), or only the skew time if the holder resigns";
-static KEEPALIVED_SETTINGS: [Setting; 14] = api(&Api {
+static KEEPALIVED_SETTINGS: [Setting; 14] = api_settings(&ApiBalancerDefaults {
     source: KUBEADM_HA,
     balance: "\"preferred\"",
     balance_source: KUBEADM_HA,
@@ -367,7 +367,7 @@ static KEEPALIVED_SETTINGS: [Setting; 14] = api(&Api {
     timeout: "\"3s\"",
     threshold: "10",
     connect_retry: "\"0s\"",
-    retry: ONE_HOLDER,
+    retry: VIRTUAL_IP_RETRY,
     propagation: "{ uniform = [\"0s\", \"1s\"] }",
     propagation_source: VRRP,
     deregistration: "\"600ms\"",
@@ -388,7 +388,7 @@ static TALOS_VIP: Section = Section {
 };
 const TALOS: &str = "siderolabs/talos internal/app/machined/pkg/controllers/network/operator/vip.go: the election \
     uses a 60 s session, which a node gives up when etcd stops or its kube-apiserver static pod is gone";
-static TALOS_VIP_SETTINGS: [Setting; 14] = api(&Api {
+static TALOS_VIP_SETTINGS: [Setting; 14] = api_settings(&ApiBalancerDefaults {
     source: "siderolabs/talos kubelet_static_pod.go: Talos polls the kubelet for its static pods every 15 s",
     balance: "\"held\"",
     balance_source: TALOS,
@@ -397,7 +397,7 @@ static TALOS_VIP_SETTINGS: [Setting; 14] = api(&Api {
     timeout: "\"1s\"",
     threshold: "1",
     connect_retry: "\"0s\"",
-    retry: ONE_HOLDER,
+    retry: VIRTUAL_IP_RETRY,
     propagation: "{ uniform = [\"0s\", \"1s\"] }",
     propagation_source: estimate!(
         "the next elected node takes over the virtual IP and announces it by ARP within a second"

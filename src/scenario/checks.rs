@@ -3,16 +3,16 @@
 use std::collections::BTreeSet;
 
 use super::apis;
-use super::app::ReadApp;
-use super::cluster::Places;
-use super::managed::Plane;
-use super::pool::ReadPool;
+use super::app::ParsedApp;
+use super::cluster::ClusterLocations;
+use super::managed::Hosting;
+use super::pool::ParsedPool;
 use super::strategy::Chosen;
 use crate::base::IntOrPercent;
 use crate::config::{Diagnostics, Place, Problem, code};
-use crate::strategy::objections::objections;
+use crate::strategy::setting_checks::check_settings;
 use crate::strategy::{Target, cluster_api_refuses};
-use crate::world::spec::{BudgetRule, Keeper, Layout, Spec, Spread, WorkloadKind};
+use crate::world::spec::{BudgetRule, ClusterLayout, Keeper, Spec, Spread, WorkloadKind};
 
 /// The most nodes that a scenario may have, including the control plane: twenty times what Kubernetes supports.
 pub const MAX_NODES: u64 = 100_000;
@@ -22,32 +22,32 @@ pub const MAX_PODS: u64 = 3_000_000;
 pub const MAX_APPS: u64 = crate::world::spec::WORKLOADS_MAX as u64;
 
 /// The parsed parts of a scenario that validation needs, with their source locations.
-pub(super) struct Given<'g, 'a> {
+pub(super) struct CheckInput<'g, 'a> {
     pub(super) spec: &'g Spec,
-    pub(super) layout: &'g Layout,
-    pub(super) cluster: &'g Places,
-    pub(super) pools: &'g [ReadPool],
-    pub(super) apps: &'g [ReadApp<'a>],
+    pub(super) layout: &'g ClusterLayout,
+    pub(super) cluster: &'g ClusterLocations,
+    pub(super) pools: &'g [ParsedPool],
+    pub(super) apps: &'g [ParsedApp<'a>],
     pub(super) strategy: &'g Chosen,
-    pub(super) plane: Plane,
+    pub(super) plane: Hosting,
 }
 
 /// Runs all cross-table checks and reports their errors and warnings.
-pub(super) fn report(given: &Given<'_, '_>, problems: &Diagnostics) {
-    caps(given, problems);
-    masters(given, problems);
-    target(given, problems);
-    super::skew::report(given, problems);
-    surge_of_masters(given, problems);
-    settings(given, problems);
-    Plane::check_plan(given.strategy, &given.spec.control_plane, given.cluster.target, problems);
+pub(super) fn validate(given: &CheckInput<'_, '_>, problems: &Diagnostics) {
+    check_size_limits(given, problems);
+    check_etcd_member_count(given, problems);
+    check_target_version(given, problems);
+    super::skew::check_kubelet_skew(given, problems);
+    check_control_plane_surge(given, problems);
+    check_strategy_settings(given, problems);
+    Hosting::check_plan(given.strategy, &given.spec.control_plane, given.cluster.target, problems);
     for app in given.apps {
-        apis::warn(app, (given.spec.control_plane.from, given.spec.control_plane.to), problems);
-        manners(app, problems);
+        apis::warn_about_removed(app, (given.spec.control_plane.from, given.spec.control_plane.to), problems);
+        check_workload_settings(app, problems);
         if !given.layout.allows_pending {
-            fits(given, app, problems);
+            check_pods_fit(given, app, problems);
         }
-        reached(given, app, problems);
+        check_reachable(given, app, problems);
     }
     if given.pools.is_empty() && !given.spec.control_plane.schedulable && !given.apps.is_empty() {
         let message = "the workloads have no nodes to run on: the scenario has no `[[node_pool]]`";
@@ -57,7 +57,7 @@ pub(super) fn report(given: &Given<'_, '_>, problems: &Diagnostics) {
     }
 }
 
-fn caps(given: &Given<'_, '_>, problems: &Diagnostics) {
+fn check_size_limits(given: &CheckInput<'_, '_>, problems: &Diagnostics) {
     let cap = |what: &str, name: &str, count: u64, most: u64, place: Place| {
         if count > most {
             let message = format!("the scenario has {count} {what}, but the limit is {most} (`{name}`)");
@@ -76,7 +76,7 @@ fn caps(given: &Given<'_, '_>, problems: &Diagnostics) {
 }
 
 /// Warns about an even number of etcd members, which tolerates no more failures than one fewer. Source: etcd FAQ.
-fn masters(given: &Given<'_, '_>, problems: &Diagnostics) {
+fn check_etcd_member_count(given: &CheckInput<'_, '_>, problems: &Diagnostics) {
     let replicas = given.spec.control_plane.replicas;
     if replicas.is_multiple_of(2) {
         let message = format!(
@@ -91,7 +91,7 @@ fn masters(given: &Given<'_, '_>, problems: &Diagnostics) {
 }
 
 /// Warns if the strategy needs a new Kubernetes version and there is none, or if it ignores the given version.
-fn target(given: &Given<'_, '_>, problems: &Diagnostics) {
+fn check_target_version(given: &CheckInput<'_, '_>, problems: &Diagnostics) {
     let (from, to) = (given.spec.control_plane.from, given.spec.control_plane.to);
     let message = match (given.strategy.entry.target, from == to) {
         (Target::Needed, true) => format!("the cluster is already at {to}, so there is nothing to upgrade"),
@@ -104,21 +104,21 @@ fn target(given: &Given<'_, '_>, problems: &Diagnostics) {
 }
 
 /// Reports the settings that the real upgrade tool rejects or ignores, in `[strategy]` and in each node pool.
-fn settings(given: &Given<'_, '_>, problems: &Diagnostics) {
+fn check_strategy_settings(given: &CheckInput<'_, '_>, problems: &Diagnostics) {
     let followers = given.pools.iter().filter(|pool| pool.spec.upgrade && pool.strategy.is_none());
     let shared = (given.strategy.values.clone(), followers.map(|pool| pool.spec.count).max().unwrap_or(0));
-    let own = |pool: &ReadPool| Some((pool.strategy.as_ref()?.values(given.strategy), pool.spec.count));
+    let own = |pool: &ParsedPool| Some((pool.strategy.as_ref()?.values(given.strategy), pool.spec.count));
     let mut reported = BTreeSet::new();
     for (values, nodes) in std::iter::once(shared).chain(given.pools.iter().filter_map(own)) {
         // A pool repeats the problems of the settings that it inherits.
-        let found = objections(&values, nodes).into_iter().map(|objection| objection.problem(&values));
+        let found = check_settings(&values, nodes).into_iter().map(|objection| objection.to_diagnostic(&values));
         found
             .filter(|problem| reported.insert((problem.place, problem.message.clone())))
             .for_each(|problem| problems.report(problem));
     }
 }
 
-fn surge_of_masters(given: &Given<'_, '_>, problems: &Diagnostics) {
+fn check_control_plane_surge(given: &CheckInput<'_, '_>, problems: &Diagnostics) {
     if given.strategy.name() != "cluster-api" || given.spec.control_plane.managed {
         return;
     }
@@ -128,7 +128,7 @@ fn surge_of_masters(given: &Given<'_, '_>, problems: &Diagnostics) {
     }
 }
 
-fn manners(app: &ReadApp<'_>, problems: &Diagnostics) {
+fn check_workload_settings(app: &ParsedApp<'_>, problems: &Diagnostics) {
     let spec = &app.spec;
     if !spec.pre_stop.is_zero() && spec.pre_stop >= spec.grace {
         let message = format!(
@@ -157,12 +157,12 @@ fn manners(app: &ReadApp<'_>, problems: &Diagnostics) {
         let message = format!("`{}.rollout`: a DaemonSet can set max_surge only if max_unavailable is 0", app.header);
         problems.report(Problem::error(code::VALUE, message, app.place));
     }
-    kind(app, problems);
-    kept(app, problems);
+    check_kind_specific_settings(app, problems);
+    check_bare_pods_and_jobs(app, problems);
 }
 
 /// Checks for settings that bare pods and Jobs do not support.
-fn kept(app: &ReadApp<'_>, problems: &Diagnostics) {
+fn check_bare_pods_and_jobs(app: &ParsedApp<'_>, problems: &Diagnostics) {
     let spec = &app.spec;
     let who = match spec.keeper {
         Keeper::Controller => return,
@@ -192,7 +192,7 @@ fn kept(app: &ReadApp<'_>, problems: &Diagnostics) {
 }
 
 /// Checks the settings that apply only to StatefulSets or DaemonSets.
-fn kind(app: &ReadApp<'_>, problems: &Diagnostics) {
+fn check_kind_specific_settings(app: &ParsedApp<'_>, problems: &Diagnostics) {
     let spec = &app.spec;
     let idle = |key: &str, of: &str| {
         if let Some(place) = app.fields.given(key) {
@@ -245,7 +245,7 @@ fn kind(app: &ReadApp<'_>, problems: &Diagnostics) {
 
 /// Reports a workload that clients cannot reach even without an upgrade. Control-plane nodes are not load balancer
 /// targets: kOps and kubeadm label them `node.kubernetes.io/exclude-from-external-load-balancers`.
-fn reached(given: &Given<'_, '_>, app: &ReadApp<'_>, problems: &Diagnostics) {
+fn check_reachable(given: &CheckInput<'_, '_>, app: &ParsedApp<'_>, problems: &Diagnostics) {
     let spec = &app.spec;
     if spec.replicas == 0 && app.traffic.is_given() {
         let message =
@@ -261,7 +261,7 @@ fn reached(given: &Given<'_, '_>, app: &ReadApp<'_>, problems: &Diagnostics) {
 }
 
 /// Reports a workload whose pods request more CPU or memory than any eligible node has.
-fn fits(given: &Given<'_, '_>, app: &ReadApp<'_>, problems: &Diagnostics) {
+fn check_pods_fit(given: &CheckInput<'_, '_>, app: &ParsedApp<'_>, problems: &Diagnostics) {
     let plane = &given.spec.control_plane;
     let suited = given.spec.pools.entries().filter(|(id, _)| given.spec.suits(&app.spec, Some(*id)));
     let mut machines: Vec<(u32, u32)> = suited.map(|(_, pool)| (pool.cpu, pool.memory)).collect();

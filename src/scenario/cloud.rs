@@ -19,13 +19,13 @@ pub(super) enum Cloud {
 }
 
 /// The name of a default preset, and the source cited for that default.
-pub(super) type Unsaid = (&'static str, &'static str);
+pub(super) type DefaultPreset = (&'static str, &'static str);
 
-const WHY: &str = "rollproof's choice: this preset is the default because it is the usual one on the upgrade \
-                   strategy's cloud provider";
+const PROVIDER_DEFAULT_SOURCE: &str = "rollproof's choice: this preset is the default because it is the usual one on \
+                   the upgrade strategy's cloud provider";
 
 /// The value of `strategy.name` in a scenario's table.
-pub(super) fn tool(root: &Table) -> Option<&str> {
+pub(super) fn strategy_name(root: &Table) -> Option<&str> {
     let ValueKind::Table(strategy) = &root.get("strategy")?.kind else { return None };
     let ValueKind::String(name) = &strategy.get("name")?.kind else { return None };
     Some(name)
@@ -33,14 +33,14 @@ pub(super) fn tool(root: &Table) -> Option<&str> {
 
 /// Whether the strategy is a kOps one, which implies that kOps created the cluster.
 pub(super) fn is_kops(root: &Table) -> bool {
-    tool(root).is_some_and(|name| name.starts_with("kops"))
+    strategy_name(root).is_some_and(|name| name.starts_with("kops"))
 }
 
 impl Cloud {
     /// The cloud of the scenario's strategy, or else of the provider that runs its control plane.
     pub(super) fn of(root: &Table) -> Option<Cloud> {
-        let name = tool(root)?;
-        match Provider::of_strategy(name).or_else(|| named_in(root))? {
+        let name = strategy_name(root)?;
+        match Provider::of_strategy(name).or_else(|| provider_in(root))? {
             Provider::Eks if name.starts_with("eks-auto") => Some(Cloud::AutoMode),
             Provider::Eks => Some(Cloud::Amazon),
             Provider::Gke => Some(Cloud::Google),
@@ -50,7 +50,7 @@ impl Cloud {
     }
 
     /// The default load balancer preset for a Service. `local` means externalTrafficPolicy Local.
-    pub(super) const fn balancer(self, local: bool) -> Unsaid {
+    pub(super) const fn default_balancer(self, local: bool) -> DefaultPreset {
         let preset = match (self, local) {
             (Cloud::Amazon, _) => "elb-classic",
             // Source: EKS user guide, "Use Service Annotations to configure Network Load Balancers".
@@ -59,33 +59,33 @@ impl Cloud {
             (Cloud::Google, true) => "google-local",
             (Cloud::Azure, _) => "azure",
         };
-        (preset, WHY)
+        (preset, PROVIDER_DEFAULT_SOURCE)
     }
 
     /// The default instance preset. Managed nodes boot from an image with all binaries preinstalled.
-    pub(super) const fn machine(self) -> Unsaid {
+    pub(super) const fn default_instance(self) -> DefaultPreset {
         let preset = match self {
             Cloud::Amazon | Cloud::AutoMode => "ec2-image",
             Cloud::Google => "gce",
             Cloud::Azure => "azure",
         };
-        (preset, WHY)
+        (preset, PROVIDER_DEFAULT_SOURCE)
     }
 
     /// The default node group preset.
-    pub(super) const fn group(self) -> Unsaid {
+    pub(super) const fn default_group(self) -> DefaultPreset {
         let preset = match self {
             Cloud::Amazon => "managed-node-group",
             Cloud::AutoMode => "auto-scaling-group",
             Cloud::Google => "instance-group",
             Cloud::Azure => "scale-set",
         };
-        (preset, WHY)
+        (preset, PROVIDER_DEFAULT_SOURCE)
     }
 }
 
 /// The provider that a scenario names, for the defaults that are chosen before its `[cluster]` is read.
-fn named_in(root: &Table) -> Option<Provider> {
+fn provider_in(root: &Table) -> Option<Provider> {
     let mut table = root;
     for key in ["cluster", "control_plane"] {
         let ValueKind::Table(inner) = &table.get(key)?.kind else { return None };

@@ -2,13 +2,13 @@
 
 use super::balancer_records::API_BALANCERS;
 use super::cloud;
-use super::context::Lower;
+use super::context::ReadContext;
 use super::layout::GroupKeys;
 use super::managed;
 use super::plane_records::{API_SERVER, CONTROL_PLANE, CONTROLLERS, ETCD_SECTION, ETCD_VERSION_SOURCE, TIMINGS};
-use super::pool::{group, machine};
+use super::pool::{group_spec, machine_spec};
 use super::pool_records::{CLOUD, MACHINES, NODE_GROUPS};
-use super::section::{Chosen, Fields};
+use super::section::{Fields, SelectedPreset};
 use crate::base::{Span, Version};
 use crate::config::{Item, Place, Problem, Reader, Table, code};
 use crate::world::behaviour::NEWEST_MINOR;
@@ -24,21 +24,21 @@ pub(super) struct Cluster {
     pub(super) timings: Timings,
     /// The maximum number of instances that the cloud account may run.
     pub(super) quota: Option<u32>,
-    pub(super) given: Places,
-    pub(super) nodes: PlaneNodes,
+    pub(super) given: ClusterLocations,
+    pub(super) nodes: ControlPlaneKeys,
     pub(super) allows_pending: bool,
 }
 
 /// The keys of `[cluster.control_plane]` that are not stored in its spec, such as node labels and taints.
-pub(super) struct PlaneNodes {
+pub(super) struct ControlPlaneKeys {
     pub(super) keys: GroupKeys,
     pub(super) hidden: bool,
     pub(super) controller_limits: ControllerLimits,
-    pub(super) managed: Option<managed::Given>,
+    pub(super) managed: Option<managed::ManagedSetting>,
 }
 
 /// The source locations of `[cluster]` values, for messages from later checks.
-pub(super) struct Places {
+pub(super) struct ClusterLocations {
     pub(super) replicas: Place,
     /// The location of `version.to`.
     pub(super) target: Place,
@@ -50,23 +50,23 @@ pub(super) struct Places {
 const KOPS_SHUTDOWN_GRACE: Span = Span::secs(20);
 
 /// Placeholder for a missing or invalid version, so that parsing can continue after the error is reported.
-const NO_VERSION: Version = Version::new(1, 14, 0);
+const PLACEHOLDER_VERSION: Version = Version::new(1, 14, 0);
 
 /// Reads `[cluster]`. If it is absent, the caller has already reported that.
-pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>) -> Cluster {
+pub(super) fn read(lower: &mut ReadContext<'_>, item: &Item<'_>) -> Cluster {
     let empty = Table::empty(item.place());
     let mut cluster = item.table().unwrap_or_else(|| Reader::new(&empty, lower.problems));
     let version = if item.is_table() { cluster.required("version") } else { cluster.optional("version") };
-    let (from, to, target, versions) = versions(lower, &version);
+    let (from, to, target, versions) = read_versions(lower, &version);
     if lower.is_kops && from.at_least(1, 23) {
         lower.shutdown_grace = KOPS_SHUTDOWN_GRACE;
     }
-    let etcd = etcd(lower, &cluster.optional("etcd"), (from, to));
-    let plane = plane(lower, &cluster.optional("control_plane"), (from, to), etcd);
+    let etcd = read_etcd(lower, &cluster.optional("etcd"), (from, to));
+    let plane = read_control_plane(lower, &cluster.optional("control_plane"), (from, to), etcd);
     let (control_plane, nodes, replicas) = plane;
-    let timings = Fields::within(&TIMINGS, &cluster.optional("timings"));
+    let timings = Fields::read_or_defaults(&TIMINGS, &cluster.optional("timings"));
     lower.page.table("[cluster.timings]", &timings.lines());
-    let cloud = Fields::within(&CLOUD, &cluster.optional("cloud"));
+    let cloud = Fields::read_or_defaults(&CLOUD, &cluster.optional("cloud"));
     lower.page.table("[cluster.cloud]", &cloud.lines());
     let quota = cloud.optional("quota").map(|values| values.count("quota") as u32);
     let allows_pending = cluster.optional("allow_pending_pods").bool().unwrap_or(false);
@@ -80,19 +80,21 @@ pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>) -> Cluster {
         allows_pending,
         quota,
         timings: timings_of(&timings),
-        given: Places { replicas, target, versions },
+        given: ClusterLocations { replicas, target, versions },
     }
 }
 
 /// Reads `cluster.version`. Returns `from`, `to`, the location of `to`, and whether both versions are valid.
-fn versions(lower: &mut Lower<'_>, item: &Item<'_>) -> (Version, Version, Place, bool) {
-    let Some(mut version) = item.table() else { return (NO_VERSION, NO_VERSION, item.place(), false) };
+fn read_versions(lower: &mut ReadContext<'_>, item: &Item<'_>) -> (Version, Version, Place, bool) {
+    let Some(mut version) = item.table() else {
+        return (PLACEHOLDER_VERSION, PLACEHOLDER_VERSION, item.place(), false);
+    };
     let from = version.required("from").version();
     let target = version.required("to");
     let (to, place) = (target.version(), target.place());
     version.finish();
     let given = from.is_some() && to.is_some();
-    let (from, to) = (from.unwrap_or(NO_VERSION), to.or(from).unwrap_or(NO_VERSION));
+    let (from, to) = (from.unwrap_or(PLACEHOLDER_VERSION), to.or(from).unwrap_or(PLACEHOLDER_VERSION));
     if (to.major, to.minor) > (1, NEWEST_MINOR) {
         let message = format!(
             "Kubernetes {}.{} is newer than the versions that rollproof knows; it is simulated as 1.{NEWEST_MINOR}",
@@ -104,7 +106,7 @@ fn versions(lower: &mut Lower<'_>, item: &Item<'_>) -> (Version, Version, Place,
     (from, to, place, given)
 }
 
-fn etcd(lower: &mut Lower<'_>, item: &Item<'_>, (from, to): (Version, Version)) -> EtcdSpec {
+fn read_etcd(lower: &mut ReadContext<'_>, item: &Item<'_>, (from, to): (Version, Version)) -> EtcdSpec {
     let (mut etcd_from, mut etcd_to) = (of_kubernetes(from), of_kubernetes(to));
     let mut lines = [("from", etcd_from), ("to", etcd_to)]
         .map(|(key, version)| format!("version.{key} = \"{version}\"  # default: {ETCD_VERSION_SOURCE}"));
@@ -151,21 +153,21 @@ fn etcd(lower: &mut Lower<'_>, item: &Item<'_>, (from, to): (Version, Version)) 
 /// The minimum etcd election timeout, in heartbeat intervals. Source: etcd embed/config.go, Validate.
 const MIN_ELECTION_HEARTBEATS: u64 = 5;
 
-fn plane(
-    lower: &mut Lower<'_>,
+fn read_control_plane(
+    lower: &mut ReadContext<'_>,
     item: &Item<'_>,
     (from, to): (Version, Version),
     etcd: EtcdSpec,
-) -> (ControlPlaneSpec, PlaneNodes, Place) {
+) -> (ControlPlaneSpec, ControlPlaneKeys, Place) {
     let empty = Table::empty(item.place());
     let mut reader = item.table().unwrap_or_else(|| Reader::new(&empty, lower.problems));
     let own = Fields::read(&CONTROL_PLANE, &mut reader);
     let (keys, provider) = (GroupKeys::read(&mut reader), reader.optional(cloud::KEY));
     let managed = managed::read(&provider);
     let balancer = API_BALANCERS.read(&reader.optional("load_balancer"));
-    let server = Fields::within(&API_SERVER, &reader.optional("api_server"));
-    let controllers = Fields::within(&CONTROLLERS, &reader.optional("controllers"));
-    let nodes = PlaneNodes {
+    let server = Fields::read_or_defaults(&API_SERVER, &reader.optional("api_server"));
+    let controllers = Fields::read_or_defaults(&CONTROLLERS, &reader.optional("controllers"));
+    let nodes = ControlPlaneKeys {
         keys,
         hidden: own.values.flag("hidden"),
         managed,
@@ -176,14 +178,14 @@ fn plane(
     reader.finish();
     let page = &mut lower.page;
     page.table("[cluster.control_plane]", &own.lines());
-    page.given(cloud::KEY, &provider);
+    page.line_if_set(cloud::KEY, &provider);
     page.lines(&nodes.keys.lines);
     page.table("[cluster.control_plane.load_balancer]", &balancer.lines());
     page.table("[cluster.control_plane.api_server]", &server.lines());
     page.table("[cluster.control_plane.controllers]", &controllers.lines());
     page.table("[cluster.control_plane.machine]", &machines.lines());
     page.table("[cluster.control_plane.group]", &groups.lines());
-    election_check(lower, &controllers, item);
+    check_leader_election(lower, &controllers, item);
     let spec = ControlPlaneSpec {
         from,
         to,
@@ -197,18 +199,18 @@ fn plane(
         cpu: own.values.count("cpu") as u32,
         memory: own.values.count("memory") as u32,
         etcd,
-        api_server: server_of(&server, liveness_failures(lower.is_kops, from)),
+        api_server: api_server_of(&server, liveness_failures(lower.is_kops, from)),
         load_balancer: balancer_of(&balancer),
         controllers: controllers_of(&controllers),
-        machine: machine(&machines, lower.shutdown_grace),
+        machine: machine_spec(&machines, lower.shutdown_grace),
         // A control-plane node cannot change zones, because its etcd volume is zonal.
-        group: NodeGroupSpec { zone_fallback: false, rebalance: false, ..group(&groups) },
+        group: NodeGroupSpec { zone_fallback: false, rebalance: false, ..group_spec(&groups) },
     };
     (spec, nodes, own.given("replicas").unwrap_or(item.place()))
 }
 
 /// Validates the leader election timings. Source: client-go tools/leaderelection/leaderelection.go, NewLeaderElector.
-fn election_check(lower: &mut Lower<'_>, fields: &Fields, item: &Item<'_>) {
+fn check_leader_election(lower: &mut ReadContext<'_>, fields: &Fields, item: &Item<'_>) {
     let (lease, renew) = (fields.values.span("lease_duration"), fields.values.span("renew_deadline"));
     let retry = fields.values.span("retry_period");
     let place = |key: &str| fields.given(key).unwrap_or(item.place());
@@ -232,7 +234,7 @@ fn liveness_failures(is_kops: bool, from: Version) -> u64 {
     if is_kops && !from.at_least(1, 31) { 3 } else { 8 }
 }
 
-fn server_of(fields: &Fields, by_tool: u64) -> ApiServerSpec {
+fn api_server_of(fields: &Fields, by_tool: u64) -> ApiServerSpec {
     let values = &fields.values;
     ApiServerSpec {
         shutdown_delay: values.span("shutdown_delay"),
@@ -246,7 +248,7 @@ fn server_of(fields: &Fields, by_tool: u64) -> ApiServerSpec {
     }
 }
 
-fn balancer_of(chosen: &Chosen) -> ApiBalancerSpec {
+fn balancer_of(chosen: &SelectedPreset) -> ApiBalancerSpec {
     let values = &chosen.fields.values;
     ApiBalancerSpec {
         balance: match values.choice("balance") {

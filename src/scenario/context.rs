@@ -6,7 +6,7 @@ use serde_json::{Map, Value as Json, json};
 
 use super::Own;
 use super::cloud::Cloud;
-use super::page::Page;
+use super::resolved_toml::ResolvedToml;
 use crate::base::Span;
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Entry, Place, Value, ValueKind, schema as entry_schema};
@@ -14,16 +14,16 @@ use crate::config::{Diagnostics, Entry, Place, Value, ValueKind, schema as entry
 /// The version of the scenario file format.
 pub const SCHEMA: u32 = 1;
 /// The pattern of a Kubernetes or etcd version.
-pub(super) const VERSION: &str = r"^v?[0-9]+\.[0-9]+(\.[0-9]+)?([-+].*)?$";
+pub(super) const VERSION_PATTERN: &str = r"^v?[0-9]+\.[0-9]+(\.[0-9]+)?([-+].*)?$";
 
 /// State shared by the functions that read a scenario's tables.
-pub(super) struct Lower<'a> {
+pub(super) struct ReadContext<'a> {
     /// Collects errors and warnings.
     pub(super) problems: &'a Diagnostics,
     /// Custom strategies, fault kinds and invariants that the calling program defines.
     pub(super) own: &'a Own,
     /// The resolved scenario, with all defaults filled in, which is written as the tables are read.
-    pub(super) page: Page,
+    pub(super) page: ResolvedToml,
     /// The cloud provider that the strategy or the managed control plane implies, if any.
     pub(super) cloud: Option<Cloud>,
     /// The name in `[strategy]`, which is read after the node pools.
@@ -42,7 +42,7 @@ pub(super) fn quoted(text: &str) -> String {
 }
 
 /// The JSON Schema of a table that allows no other keys than `properties`.
-pub(super) fn closed(properties: Json, required: &[&str]) -> Json {
+pub(super) fn closed_object(properties: Json, required: &[&str]) -> Json {
     json!({ "type": "object", "properties": properties, "required": required, "additionalProperties": false })
 }
 

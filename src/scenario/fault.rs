@@ -3,13 +3,13 @@
 //! `target = "each"` creates one fault per possible target. With `at` they all fire together, as a common-cause
 //! failure; with `every` each target fails independently.
 
-use super::context::{Lower, quoted};
+use super::context::{ReadContext, quoted};
 use crate::base::{Ratio, Span, Time};
 use crate::config::quantity::{LONGEST, span};
 use crate::config::{Item, Problem, Reader, code, resolved};
 use crate::fault::{Aim, FaultEntry, FaultSpec, PlanUnit, Target, Trigger};
 use crate::world::messages::fact::StepPhase;
-use crate::world::spec::{Layout, Spec};
+use crate::world::spec::{ClusterLayout, Spec};
 
 /// The value of `lasting` for a fault that never recovers.
 const NEVER: &str = "never";
@@ -21,12 +21,12 @@ const EACH: &str = "each";
 #[derive(Clone, Copy)]
 pub(super) struct Cluster<'c> {
     pub(super) spec: &'c Spec,
-    pub(super) layout: &'c Layout,
+    pub(super) layout: &'c ClusterLayout,
 }
 
 impl Cluster<'_> {
     /// Converts the name of a node listed in `nodes` into its positional name, such as `workers-2`.
-    fn position_of(self, name: &str) -> Option<String> {
+    fn positional_name(self, name: &str) -> Option<String> {
         let pools = self.spec.pools.iter().map(|pool| pool.name.as_str()).zip(&self.layout.pools);
         std::iter::once(("master", &self.layout.control_plane)).chain(pools).find_map(|(prefix, group)| {
             Some(format!("{prefix}-{}", group.nodes.iter().position(|node| node.name == name)? + 1))
@@ -39,7 +39,7 @@ impl Cluster<'_> {
 pub(super) struct Faults {
     pub(super) specs: Vec<FaultSpec>,
     /// The faults that fire at a percentage of the upgrade, by index in `specs`. The public [`Trigger`] cannot get a
-    /// variant for this, so their trigger is the placeholder that [`by_share`] returns.
+    /// variant for this, so their trigger is the placeholder that [`percentage_trigger`] returns.
     pub(super) shares: Vec<(usize, Ratio)>,
 }
 
@@ -58,19 +58,19 @@ impl From<Trigger> for Timing {
 
 /// The placeholder trigger of a fault that fires `offset` after a percentage of the upgrade. No tool reports this
 /// phase.
-const fn by_share(offset: Span) -> Trigger {
+const fn percentage_trigger(offset: Span) -> Trigger {
     Trigger::Phase { unit: PlanUnit::Cluster, phase: StepPhase::Transition, offset }
 }
 
 /// Whether `trigger` is the placeholder for a fault that fires at a percentage of the upgrade.
-pub(super) fn is_by_share(trigger: Trigger) -> bool {
-    matches!(trigger, Trigger::Phase { offset, .. } if trigger == by_share(offset))
+pub(super) fn is_percentage_trigger(trigger: Trigger) -> bool {
+    matches!(trigger, Trigger::Phase { offset, .. } if trigger == percentage_trigger(offset))
 }
 
 /// Reads all `[[fault]]` tables.
-pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>, cluster: Cluster<'_>) -> Faults {
+pub(super) fn read(lower: &mut ReadContext<'_>, item: &Item<'_>, cluster: Cluster<'_>) -> Faults {
     let mut faults = Faults::default();
-    for (specs, share) in item.tables().into_iter().filter_map(|reader| table(lower, reader, cluster)) {
+    for (specs, share) in item.tables().into_iter().filter_map(|reader| read_fault(lower, reader, cluster)) {
         let indices = faults.specs.len()..faults.specs.len() + specs.len();
         faults.shares.extend(indices.filter_map(|index| Some((index, share?))));
         faults.specs.extend(specs);
@@ -80,23 +80,23 @@ pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>, cluster: Cluster<'_>)
 
 /// Reads one `[[fault]]` table. Returns a fault per target, and the percentage of the upgrade at which they fire, if
 /// any.
-fn table(
-    lower: &mut Lower<'_>,
+fn read_fault(
+    lower: &mut ReadContext<'_>,
     mut reader: Reader<'_>,
     cluster: Cluster<'_>,
 ) -> Option<(Vec<FaultSpec>, Option<Ratio>)> {
     let kind_item = reader.required("kind");
-    let Some(kind) = kind_item.string().and_then(|name| kind_named(lower, &kind_item, name)) else {
+    let Some(kind) = kind_item.string().and_then(|name| lookup_fault_kind(lower, &kind_item, name)) else {
         reader.abandon();
         return None;
     };
     lower.page.header("[[fault]]");
     lower.page.line(&format!("kind = {}", quoted(kind.entry.name)));
-    let targets = targets(lower, &mut reader, kind, cluster);
-    let trigger = trigger(lower, &mut reader, cluster);
+    let targets = read_targets(lower, &mut reader, kind, cluster);
+    let trigger = read_timing(lower, &mut reader, cluster);
     let lasting = match &kind.lasting {
         None => Some(None),
-        Some(default) => lasting(lower, &reader.optional("lasting"), default.default, default.source),
+        Some(default) => read_duration(lower, &reader.optional("lasting"), default.default, default.source),
     };
     let values = crate::config::read(kind.entry, &mut reader);
     reader.finish();
@@ -106,7 +106,7 @@ fn table(
     Some((targets?.into_iter().map(one).collect(), share))
 }
 
-fn kind_named(lower: &Lower<'_>, item: &Item<'_>, name: &str) -> Option<&'static FaultEntry> {
+fn lookup_fault_kind(lower: &ReadContext<'_>, item: &Item<'_>, name: &str) -> Option<&'static FaultEntry> {
     match lower.own.find_fault(name) {
         Ok(kind) => Some(kind),
         Err(unknown) => {
@@ -125,8 +125,8 @@ fn kind_named(lower: &Lower<'_>, item: &Item<'_>, name: &str) -> Option<&'static
     }
 }
 
-fn targets(
-    lower: &mut Lower<'_>,
+fn read_targets(
+    lower: &mut ReadContext<'_>,
     reader: &mut Reader<'_>,
     kind: &FaultEntry,
     cluster: Cluster<'_>,
@@ -146,7 +146,8 @@ fn targets(
         return Some(Target::all(kind.aim, cluster.spec));
     }
     let resolve = |label: &str| Target::resolve(label, kind.aim, cluster.spec);
-    match resolve(label).or_else(|unknown| cluster.position_of(label).map_or(Err(unknown), |label| resolve(&label))) {
+    match resolve(label).or_else(|unknown| cluster.positional_name(label).map_or(Err(unknown), |label| resolve(&label)))
+    {
         Ok(target) => Some(vec![target]),
         Err(unknown) => {
             let problem = Problem::error(code::UNKNOWN_CHOICE, unknown.what, item.place());
@@ -157,16 +158,16 @@ fn targets(
 }
 
 /// Reads when a fault fires, from either `at` or `every`.
-fn trigger(lower: &mut Lower<'_>, reader: &mut Reader<'_>, cluster: Cluster<'_>) -> Option<Timing> {
+fn read_timing(lower: &mut ReadContext<'_>, reader: &mut Reader<'_>, cluster: Cluster<'_>) -> Option<Timing> {
     let every = reader.optional("every");
     match every.is_given() {
-        false => at(lower, reader, cluster),
-        true => by_rate(lower, reader, &every).map(Timing::from),
+        false => read_at(lower, reader, cluster),
+        true => read_every(lower, reader, &every).map(Timing::from),
     }
 }
 
 /// Reads a recurring fault's mean time between failures, such as `every = "30d"`.
-fn by_rate(lower: &mut Lower<'_>, reader: &mut Reader<'_>, every: &Item<'_>) -> Option<Trigger> {
+fn read_every(lower: &mut ReadContext<'_>, reader: &mut Reader<'_>, every: &Item<'_>) -> Option<Trigger> {
     for other in ["at", "offset"].map(|key| reader.optional(key)) {
         if other.is_given() {
             let problem = Problem::error(
@@ -183,7 +184,7 @@ fn by_rate(lower: &mut Lower<'_>, reader: &mut Reader<'_>, every: &Item<'_>) -> 
 }
 
 /// Reads `at = "5m"`, `at = "50%"` or `at = "master-2:transition"`, each with an optional `offset`.
-fn at(lower: &mut Lower<'_>, reader: &mut Reader<'_>, cluster: Cluster<'_>) -> Option<Timing> {
+fn read_at(lower: &mut ReadContext<'_>, reader: &mut Reader<'_>, cluster: Cluster<'_>) -> Option<Timing> {
     let (at, offset_item) = (reader.required("at"), reader.optional("offset"));
     let offset = offset_item.span();
     if offset_item.is_given() && offset.is_none() {
@@ -193,14 +194,14 @@ fn at(lower: &mut Lower<'_>, reader: &mut Reader<'_>, cluster: Cluster<'_>) -> O
     let text = at.is_string().then(|| at.string()).flatten();
     let trigger = match text {
         Some(text) if text.trim_end().ends_with('%') => {
-            share(lower, &at).map(|share| Timing { trigger: by_share(offset), share: Some(share) })
+            read_percentage(lower, &at).map(|share| Timing { trigger: percentage_trigger(offset), share: Some(share) })
         }
         // Text that starts like a number is parsed as a time, so that a typo in it is not reported as an unknown phase.
         Some(text) if !text.trim_start().starts_with(|c: char| c.is_ascii_digit() || c == '-') => {
             let resolve = |text: &str| Trigger::phase(text, offset, cluster.spec);
             let by_node_name = || {
                 let (node, phase) = text.split_once(':')?;
-                Some(resolve(&format!("{}:{phase}", cluster.position_of(node)?)))
+                Some(resolve(&format!("{}:{phase}", cluster.positional_name(node)?)))
             };
             match resolve(text).or_else(|unknown| by_node_name().unwrap_or(Err(unknown))) {
                 Ok(trigger) => Some(trigger.into()),
@@ -219,7 +220,7 @@ fn at(lower: &mut Lower<'_>, reader: &mut Reader<'_>, cluster: Cluster<'_>) -> O
 }
 
 /// Reads `at = "50%"`: a fraction of the worker nodes to upgrade, which must be above zero.
-fn share(lower: &Lower<'_>, at: &Item<'_>) -> Option<Ratio> {
+fn read_percentage(lower: &ReadContext<'_>, at: &Item<'_>) -> Option<Ratio> {
     let share = at.ratio()?;
     if share == Ratio::ZERO {
         let problem = Problem::error(code::VALUE, "a fault's share of the upgrade must be above 0%", at.place());
@@ -230,7 +231,7 @@ fn share(lower: &Lower<'_>, at: &Item<'_>) -> Option<Ratio> {
 }
 
 /// Reads a fault's duration. Returns `None` after reporting an error, and `Some(None)` if the fault never recovers.
-fn lasting(lower: &mut Lower<'_>, item: &Item<'_>, default: Span, source: &str) -> Option<Option<Span>> {
+fn read_duration(lower: &mut ReadContext<'_>, item: &Item<'_>, default: Span, source: &str) -> Option<Option<Span>> {
     if !item.is_given() {
         lower.page.line(&format!("lasting = \"{default}\"  # default: {source}"));
         return Some(Some(default));

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 use serde_json::{Value as Json, json};
 
-use super::context::{Lower, closed};
+use super::context::{ReadContext, closed_object};
 use crate::config::{Item, Problem, Reader, code, nearest};
 
 /// Input that could not be simulated and could hide a violation. Unless it is accepted, the verdict cannot be `holds`.
@@ -39,36 +39,37 @@ impl Gap {
 }
 
 /// Reads the `[[gap]]` tables (input that is not simulated), and marks those that `accept` names.
-pub(super) fn read(lower: &mut Lower<'_>, root: &mut Reader<'_>) -> Vec<Gap> {
+pub(super) fn read(lower: &mut ReadContext<'_>, root: &mut Reader<'_>) -> Vec<Gap> {
     let accept = root.optional("accept");
-    lower.page.given("accept", &accept);
-    let mut gaps: Vec<Gap> = root.optional("gap").tables().into_iter().map(|table| gap(lower, table)).collect();
+    lower.page.line_if_set("accept", &accept);
+    let mut gaps: Vec<Gap> = root.optional("gap").tables().into_iter().map(|table| read_gap(lower, table)).collect();
     let known: BTreeSet<&str> = gaps.iter().map(|gap| gap.id.as_str()).collect();
-    let accepted: BTreeSet<&str> = accept.items().iter().filter_map(|item| known_id(lower, item, &known)).collect();
+    let accepted: BTreeSet<&str> =
+        accept.items().iter().filter_map(|item| validate_accept_id(lower, item, &known)).collect();
     for gap in &mut gaps {
         gap.accepted = accepted.contains(gap.id.as_str());
     }
     gaps
 }
 
-fn gap(lower: &mut Lower<'_>, mut reader: Reader<'_>) -> Gap {
+fn read_gap(lower: &mut ReadContext<'_>, mut reader: Reader<'_>) -> Gap {
     lower.page.header("[[gap]]");
     let [id, message, fix] = ["id", "message", "fix"].map(|key| {
         let item = reader.required(key);
-        lower.page.given(key, &item);
+        lower.page.line_if_set(key, &item);
         item.string().unwrap_or_default().to_owned()
     });
     let location = reader.optional("location");
-    lower.page.given("location", &location);
+    lower.page.line_if_set("location", &location);
     reader.finish();
     Gap { id, message, fix, location: location.string().map(str::to_owned), accepted: false }
 }
 
 /// Returns an entry of `accept`, or reports that it is neither the id of a gap (unsimulated input) nor that of a
 /// finding.
-fn known_id<'a>(lower: &Lower<'_>, item: &Item<'a>, known: &BTreeSet<&str>) -> Option<&'a str> {
+fn validate_accept_id<'a>(lower: &ReadContext<'_>, item: &Item<'a>, known: &BTreeSet<&str>) -> Option<&'a str> {
     let id = item.string()?;
-    if known.contains(id) || super::Severity::split(id).is_some() {
+    if known.contains(id) || super::Severity::split_finding_id(id).is_some() {
         return Some(id);
     }
     let help = match nearest(id, known.iter().copied()) {
@@ -98,7 +99,7 @@ pub(super) fn schema() -> Json {
     });
     json!({
         "type": "array",
-        "items": closed(gap, &["id", "message", "fix"]),
+        "items": closed_object(gap, &["id", "message", "fix"]),
         "description": "Input that could not be simulated. A gap that is not accepted turns HOLDS into UNDECIDED.",
     })
 }

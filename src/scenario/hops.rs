@@ -1,6 +1,6 @@
 //! `strategy.hops` and `strategy.hop_nodes`: the intermediate versions of an upgrade across several minor versions.
 
-use super::context::Lower;
+use super::context::ReadContext;
 use crate::base::Version;
 use crate::config::{Place, Problem, Reader, ValueKind, code};
 use crate::strategy::{Refusal, each_minor, walk_check};
@@ -9,14 +9,14 @@ use crate::world::spec::ControlPlaneSpec;
 /// The intermediate versions that a scenario requests, and how worker nodes follow them.
 #[derive(Clone, Debug, Default)]
 pub struct Hops {
-    way: Way,
+    way: UpgradePath,
     /// Whether worker nodes skip as many intermediate versions as the version skew policy allows.
     pub jump: bool,
     place: Option<Place>,
 }
 
 #[derive(Clone, Debug, Default)]
-enum Way {
+enum UpgradePath {
     #[default]
     Direct,
     EachMinor,
@@ -24,22 +24,22 @@ enum Way {
 }
 
 /// Reads `hops` and `hop_nodes` from `[strategy]`.
-pub(super) fn read(lower: &mut Lower<'_>, reader: &mut Reader<'_>) -> Hops {
+pub(super) fn read(lower: &mut ReadContext<'_>, reader: &mut Reader<'_>) -> Hops {
     let hops = reader.optional("hops");
     let nodes = reader.optional("hop_nodes");
     let jump = nodes.choice(&[("walk", false), ("jump", true)]).unwrap_or(false);
     let way = match hops.value().map(|value| &value.kind) {
-        None => Way::Direct,
+        None => UpgradePath::Direct,
         Some(ValueKind::String(_)) => match hops.choice(&[("each-minor", ())]) {
-            Some(()) => Way::EachMinor,
-            None => Way::Direct,
+            Some(()) => UpgradePath::EachMinor,
+            None => UpgradePath::Direct,
         },
-        Some(_) => Way::Listed(hops.items().iter().filter_map(|item| item.version()).collect()),
+        Some(_) => UpgradePath::Listed(hops.items().iter().filter_map(|item| item.version()).collect()),
     };
     match &way {
-        Way::Direct => {}
-        Way::EachMinor => lower.page.line("hops = \"each-minor\""),
-        Way::Listed(listed) => {
+        UpgradePath::Direct => {}
+        UpgradePath::EachMinor => lower.page.line("hops = \"each-minor\""),
+        UpgradePath::Listed(listed) => {
             let listed: Vec<String> = listed.iter().map(|version| format!("\"{version}\"")).collect();
             lower.page.line(&format!("hops = [{}]", listed.join(", ")));
         }
@@ -53,11 +53,16 @@ pub(super) fn read(lower: &mut Lower<'_>, reader: &mut Reader<'_>) -> Hops {
 impl Hops {
     /// The versions that the control plane is upgraded to in turn, ending with `to`. Reports a step that is not
     /// allowed, such as a skipped minor version.
-    pub(super) fn walk(&self, lower: &Lower<'_>, (from, to): (Version, Version), target: Place) -> Vec<Version> {
+    pub(super) fn versions(
+        &self,
+        lower: &ReadContext<'_>,
+        (from, to): (Version, Version),
+        target: Place,
+    ) -> Vec<Version> {
         let mut hops = match &self.way {
-            Way::Direct => vec![to],
-            Way::EachMinor => each_minor(from, to),
-            Way::Listed(listed) => listed.clone(),
+            UpgradePath::Direct => vec![to],
+            UpgradePath::EachMinor => each_minor(from, to),
+            UpgradePath::Listed(listed) => listed.clone(),
         };
         if hops.last() != Some(&to) {
             hops.push(to);
@@ -77,7 +82,7 @@ impl Hops {
 
 /// Pairs each intermediate Kubernetes version with its etcd version, clamped between the initial and final etcd
 /// versions so that etcd is never downgraded.
-pub(super) fn on_the_way(
+pub(super) fn with_etcd_versions(
     plane: &ControlPlaneSpec,
     hops: &[Version],
     of: fn(Version) -> Version,
@@ -89,11 +94,11 @@ pub(super) fn on_the_way(
 
 /// The first etcd 3.5 release that repairs the stale membership data that breaks an upgrade to 3.6. Source: etcd blog,
 /// "Avoiding zombie cluster members when upgrading to etcd v3.6"; etcd issues 19557 and 20793.
-const SOUND_BEFORE_3_6: Version = Version::new(3, 5, 26);
+const MIN_ETCD_BEFORE_3_6: Version = Version::new(3, 5, 26);
 
 /// Warns if etcd would skip a minor version, or go to 3.6 from an unsafe 3.5 release. Source: etcd documentation,
 /// "Upgrade etcd": one minor at a time.
-pub(super) fn etcd_check(lower: &Lower<'_>, plane: &ControlPlaneSpec, target: Place) {
+pub(super) fn check_etcd_upgrade(lower: &ReadContext<'_>, plane: &ControlPlaneSpec, target: Place) {
     let steps = [plane.etcd.from].into_iter().chain(plane.hops.iter().map(|(_, etcd)| *etcd)).chain([plane.etcd.to]);
     let steps: Vec<Version> = steps.collect();
     for pair in steps.windows(2) {
@@ -103,13 +108,13 @@ pub(super) fn etcd_check(lower: &Lower<'_>, plane: &ControlPlaneSpec, target: Pl
                 format!("etcd would be upgraded from {from} to {to}, but it supports only one minor version at a time");
             lower.problems.report(Problem::warning(code::VALUE, message, target));
         }
-        if to.at_least(3, 6) && !from.at_least(3, 6) && from < SOUND_BEFORE_3_6 {
+        if to.at_least(3, 6) && !from.at_least(3, 6) && from < MIN_ETCD_BEFORE_3_6 {
             let message = format!(
                 "upgrading etcd from {from} to {to} can fail: members that originally joined as learners may revert \
                  to learners and be rejected by the cluster (kubeadm 1.29 and later adds members as learners)"
             );
             let help =
-                format!("upgrade etcd to {SOUND_BEFORE_3_6} first, and set `cluster.etcd.version.from` to match");
+                format!("upgrade etcd to {MIN_ETCD_BEFORE_3_6} first, and set `cluster.etcd.version.from` to match");
             lower.problems.report(Problem::warning(code::VALUE, message, target).help(help));
         }
     }

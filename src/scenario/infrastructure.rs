@@ -10,11 +10,11 @@ use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Key, Override, Place, Table, Value, ValueKind};
 use crate::strategy::managed::Provider;
 
-const MANAGED: [&str; 3] = ["cluster", "control_plane", cloud::KEY];
+const MANAGED_KEY_PATH: [&str; 3] = ["cluster", "control_plane", cloud::KEY];
 
 /// The strategies that work on any cluster. All other strategies belong to a provider or install their own control
 /// plane.
-const PORTABLE: [&str; 11] = [
+const PORTABLE_STRATEGIES: [&str; 11] = [
     "karpenter-drift",
     "karpenter-expiration",
     "blue-green-manual",
@@ -30,15 +30,15 @@ const PORTABLE: [&str; 11] = [
 
 /// Sets `cluster.control_plane.managed` in the variants that have a provider-independent strategy and do not set it.
 /// Returns a note for the report on each such strategy.
-pub(super) fn share(base: &Scenario, variants: &mut [&mut Table]) -> Vec<String> {
-    let name = |root: &Table| cloud::tool(root).unwrap_or_default().to_owned();
-    let is_portable = |root: &Table| PORTABLE.contains(&name(root).as_str());
+pub(super) fn share_provider(base: &Scenario, variants: &mut [&mut Table]) -> Vec<String> {
+    let name = |root: &Table| cloud::strategy_name(root).unwrap_or_default().to_owned();
+    let is_portable = |root: &Table| PORTABLE_STRATEGIES.contains(&name(root).as_str());
     let provider = |root: &Table| {
         let is_managed = base.own.find_strategy(&name(root)).is_ok_and(|strategy| strategy.hides_etcd);
         Provider::of_strategy(&name(root)).or(is_managed.then_some(Provider::Other))
     };
     let own = provider(&base.table);
-    let Some(host) = host(variants.iter().filter_map(|root| provider(root)), own) else { return Vec::new() };
+    let Some(host) = common_provider(variants.iter().filter_map(|root| provider(root)), own) else { return Vec::new() };
     // If the scenario and a variant are self-hosted, keep every strategy that supports it on the self-hosted cluster.
     let stays_self_hosted = own.is_none() && variants.iter().any(|root| !is_portable(root) && provider(root).is_none());
     let mut notes = BTreeSet::new();
@@ -53,15 +53,20 @@ pub(super) fn share(base: &Scenario, variants: &mut [&mut Table]) -> Vec<String>
             Provider::Other => (ValueKind::Bool(true), "a managed control plane"),
         };
         let value = Value { kind: value, place: Place::Nowhere };
-        notes.insert(format!("{} runs on {cluster} ({}={})", name(root), MANAGED.join("."), printed_value(&value)));
-        let keys = MANAGED.map(|key| Key { name: key.to_owned(), place: Place::Nowhere });
-        Override::at(&keys.each_ref(), value).apply(root, &[], &Diagnostics::new());
+        notes.insert(format!(
+            "{} runs on {cluster} ({}={})",
+            name(root),
+            MANAGED_KEY_PATH.join("."),
+            printed_value(&value)
+        ));
+        let keys = MANAGED_KEY_PATH.map(|key| Key { name: key.to_owned(), place: Place::Nowhere });
+        Override::from_keys(&keys.each_ref(), value).apply(root, &[], &Diagnostics::new());
     }
     notes.into_iter().collect()
 }
 
 /// The provider of the compared strategies if they agree on one, or else the scenario's `own`.
-fn host(providers: impl Iterator<Item = Provider>, own: Option<Provider>) -> Option<Provider> {
+fn common_provider(providers: impl Iterator<Item = Provider>, own: Option<Provider>) -> Option<Provider> {
     let (unnamed, named): (Vec<Provider>, Vec<Provider>) = providers.partition(|it| *it == Provider::Other);
     match named.split_first() {
         Some((first, others)) if others.iter().all(|other| other == first) => Some(*first),
@@ -71,7 +76,7 @@ fn host(providers: impl Iterator<Item = Provider>, own: Option<Provider>) -> Opt
 }
 
 fn sets_managed(root: &Table) -> bool {
-    let [cluster, plane, key] = MANAGED;
+    let [cluster, plane, key] = MANAGED_KEY_PATH;
     child(root, cluster).and_then(|cluster| child(cluster, plane)).is_some_and(|plane| plane.get(key).is_some())
 }
 
@@ -86,7 +91,7 @@ mod tests {
 
     #[test]
     fn portable_strategies_exist_and_have_no_provider() {
-        for name in PORTABLE {
+        for name in PORTABLE_STRATEGIES {
             assert!(crate::strategy::catalog::find(name).is_ok() && Provider::of_strategy(name).is_none(), "{name}");
         }
     }

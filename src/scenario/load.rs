@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::Path;
 
-use super::lower::{self, Lowered};
-use super::managed::Plane;
+use super::lower::{self, ScenarioParts};
+use super::managed::Hosting;
 use super::pool_strategy::PoolStrategies;
-use super::{Limits, Own, assumed, fault, foreign, presets, strategy, unrelated};
+use super::{Limits, Own, assumed, fault, key_hints, not_scenario, presets, strategy};
 use crate::base::{IdVec, Ratio, Span};
 use crate::config::{
     Diagnostics, Key, Override, Place, Problem, Record, Severity, SourceId, Sources, Table, Value, ValueKind, mistakes,
@@ -16,15 +16,15 @@ use crate::config::{
 use crate::fault::FaultSpec;
 use crate::observe::laws::Objective;
 use crate::strategy::delivery::Rollout;
-use crate::strategy::managed::OnManagedPlane;
-use crate::strategy::rebalancing::Rebalancing;
+use crate::strategy::managed::WorkersOnlyTool;
+use crate::strategy::rebalancing::ZoneRebalancer;
 use crate::strategy::{Actor, Target};
 use crate::world::ids::{AppId, PoolId};
-use crate::world::spec::{Layout, Spec};
+use crate::world::spec::{ClusterLayout, Spec};
 use std::sync::Arc;
 
 /// Groups of mutually exclusive keys. Overriding one key removes the others of its group from the table.
-pub(super) const EXCLUSIVE: &[&[&str]] =
+pub(super) const EXCLUSIVE_KEYS: &[&[&str]] =
     &[&["min_available", "max_unavailable"], &["fixed", "uniform", "exponential", "lognormal"]];
 
 /// A validated scenario: the cluster, its workloads, the upgrade strategy, faults and the objective.
@@ -63,22 +63,22 @@ pub struct Scenario {
     pub presets: Vec<String>,
     pub(super) resolved: String,
     pool_strategies: Option<PoolStrategies>,
-    plane: Plane,
+    plane: Hosting,
     /// The actor that removes the nodes that zone rebalancing selects.
-    pub(crate) rebalancing: Rebalancing,
+    pub(crate) rebalancing: ZoneRebalancer,
     fault_shares: Vec<(usize, Ratio)>,
     /// `objective.max_duration`.
     pub(crate) max_duration: Option<Span>,
     /// The node pools that set `price_per_hour`, each with that price.
     pub(crate) prices: Vec<(PoolId, f64)>,
     /// Individual nodes, scheduling constraints and the initial state.
-    pub(crate) layout: Arc<Layout>,
+    pub(crate) layout: Arc<ClusterLayout>,
     /// The `role` that each workload sets.
-    pub(super) roles: IdVec<AppId, Option<super::Role>>,
+    pub(super) roles: IdVec<AppId, Option<super::WorkloadRole>>,
     pub(super) objects: IdVec<AppId, super::ObjectName>,
     /// The `FILE:LINE` of each workload's manifest by workload name, if the scenario was just imported.
     pub(crate) locations: Option<Arc<BTreeMap<String, String>>>,
-    pub(super) accepted: super::accepted::Accepted,
+    pub(super) accepted: super::accepted::AcceptedFindings,
     pub(super) workload_limits: BTreeMap<AppId, crate::base::Span>,
     /// Input that the import could not simulate.
     pub gaps: Vec<super::Gap>,
@@ -107,13 +107,13 @@ impl Scenario {
         let value = |id: &String| Value { kind: ValueKind::String(id.clone()), place: Place::Nowhere };
         let all = ValueKind::Array(all.into_iter().map(value).collect());
         let mut table = self.table.clone();
-        set(&mut table, "accept", all);
+        set_key(&mut table, "accept", all);
         let changed = from_table(&self.name, table, &self.own)?;
         Ok(Scenario { warnings: self.warnings, locations: self.locations, ..changed })
     }
 }
 
-fn set(table: &mut Table, key: &str, kind: ValueKind) {
+fn set_key(table: &mut Table, key: &str, kind: ValueKind) {
     table.entries.retain(|(known, _)| known.name != key);
     table.entries.push((Key { name: key.to_owned(), place: Place::Nowhere }, Value { kind, place: Place::Nowhere }));
 }
@@ -122,21 +122,22 @@ impl Scenario {
     /// The faults that fire at a percentage of the upgrade, by ascending index in `faults`. Skips any fault whose
     /// trigger a caller has changed.
     pub(crate) fn fault_shares(&self) -> impl Iterator<Item = (usize, Ratio)> {
-        let is_unchanged = |index: usize| self.faults.get(index).is_some_and(|spec| fault::is_by_share(spec.trigger));
+        let is_unchanged =
+            |index: usize| self.faults.get(index).is_some_and(|spec| fault::is_percentage_trigger(spec.trigger));
         self.fault_shares.iter().copied().filter(move |(index, _)| is_unchanged(*index))
     }
 
     /// The actor that upgrades the cluster, including the node pools that have their own tool or settings.
     pub(crate) fn actor(&self) -> Box<dyn Actor> {
         let per_pool = self.pool_strategies.as_ref().and_then(|pools| pools.actor(&self.strategy));
-        let tool = per_pool.unwrap_or_else(|| self.strategy.tool());
-        self.strategy.for_each_goal(match self.plane {
-            Plane::SelfHosted | Plane::InStrategy(_) => tool,
-            Plane::BeforeStrategy(_) if self.strategy.entry.target == Target::Ignored => {
-                Box::new(OnManagedPlane::new(tool))
+        let tool = per_pool.unwrap_or_else(|| self.strategy.single_step_actor());
+        self.strategy.repeat_per_step(match self.plane {
+            Hosting::SelfHosted | Hosting::InStrategy(_) => tool,
+            Hosting::BeforeStrategy(_) if self.strategy.entry.target == Target::Ignored => {
+                Box::new(WorkersOnlyTool::new(tool))
             }
-            Plane::BeforeStrategy(provider) => {
-                Box::new(OnManagedPlane::after_upgrade(provider, self.strategy.start(), tool))
+            Hosting::BeforeStrategy(provider) => {
+                Box::new(WorkersOnlyTool::after_upgrade(provider, self.strategy.start(), tool))
             }
         })
     }
@@ -188,7 +189,7 @@ impl Warnings {
 
 impl fmt::Display for Warnings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&page(&self.sources, &self.diagnostics(), f.alternate()))
+        f.write_str(&format_problems(&self.sources, &self.diagnostics(), f.alternate()))
     }
 }
 
@@ -215,29 +216,29 @@ impl Refused {
     }
 
     pub(super) fn new(sources: Sources, problems: Diagnostics) -> Refused {
-        Refused { problems: unrelated::not_a_scenario(&sources, &problems).unwrap_or(problems), sources }
+        Refused { problems: not_scenario::not_a_scenario(&sources, &problems).unwrap_or(problems), sources }
     }
 
     /// Keeps only the original errors, dropping follow-on errors and warnings, and adds hints for Kubernetes field
     /// names.
-    fn of(sources: Sources, problems: Diagnostics, root: &Table) -> Refused {
+    fn from_errors(sources: Sources, problems: Diagnostics, root: &Table) -> Refused {
         problems.drop_followers(root);
         problems.retain(|problem| problem.severity == Severity::Error);
-        problems.reword(foreign::answer);
+        problems.reword(key_hints::add_key_hint);
         Refused::new(sources, problems)
     }
 }
 
 impl fmt::Display for Refused {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&page(&self.sources, &self.problems, f.alternate()))
+        f.write_str(&format_problems(&self.sources, &self.problems, f.alternate()))
     }
 }
 
 impl std::error::Error for Refused {}
 
 /// Formats problems, wrapped for a terminal or with each message on one line.
-fn page(sources: &Sources, problems: &Diagnostics, for_terminal: bool) -> String {
+fn format_problems(sources: &Sources, problems: &Diagnostics, for_terminal: bool) -> String {
     if for_terminal { render_wrapped(sources, problems) } else { render(sources, problems) }
 }
 
@@ -249,7 +250,7 @@ pub fn load(path: &Path, overrides: &[String], strategy: Option<&str>) -> Result
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let Some(id) = sources.read(path, &problems) else { return Err(Refused::new(sources, problems)) };
     let stem = path.file_stem().and_then(|stem| stem.to_str()).unwrap_or_default().to_owned();
-    read(sources, problems, (id, &stem), (overrides, strategy), &Own::default())
+    parse_source(sources, problems, (id, &stem), (overrides, strategy), &Own::default())
 }
 
 /// Parses a scenario from TOML text. `name` is the file name to show in messages.
@@ -274,7 +275,7 @@ pub fn parse_bytes(
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let id = sources.add_bytes(name.to_owned(), bytes, &problems);
     let Some(id) = id else { return Err(Refused::new(sources, problems)) };
-    read(sources, problems, (id, name.trim_matches(['<', '>'])), (overrides, strategy), &Own::default())
+    parse_source(sources, problems, (id, name.trim_matches(['<', '>'])), (overrides, strategy), &Own::default())
 }
 
 /// Like [`parse`], with custom strategies, fault kinds and invariants. `changes` holds the overrides and the strategy.
@@ -285,10 +286,10 @@ pub fn parse_with(name: &str, text: &str, changes: (&[String], Option<&str>), ow
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let id = sources.add(name, text);
     let stem = Path::new(name).file_stem().and_then(|stem| stem.to_str()).unwrap_or(name).to_owned();
-    read(sources, problems, (id, &stem), changes, own)
+    parse_source(sources, problems, (id, &stem), changes, own)
 }
 
-fn read(
+fn parse_source(
     mut sources: Sources,
     problems: Diagnostics,
     (id, stem): (SourceId, &str),
@@ -300,7 +301,7 @@ fn read(
     for (index, argument) in overrides.iter().enumerate() {
         let name = format!("--set #{}", index + 1);
         if let Some(change) = Override::parse(argument, &name, &mut sources, &problems) {
-            change.apply(&mut root, EXCLUSIVE, &problems);
+            change.apply(&mut root, EXCLUSIVE_KEYS, &problems);
         }
     }
     presets::expand(&mut root);
@@ -327,12 +328,12 @@ pub(super) fn validate(
     problems: Diagnostics,
     own: &Own,
 ) -> Result<Scenario, Refused> {
-    assumed::forget_known(&mut root, Some(file));
-    let lowered = lower::lower(&root, stem, own, &problems);
+    assumed::remove_user_set(&mut root, Some(file));
+    let lowered = lower::read_tables(&root, stem, own, &problems);
     if problems.has_errors() {
-        return Err(Refused::of(sources, problems, &root));
+        return Err(Refused::from_errors(sources, problems, &root));
     }
-    Ok(scenario(lowered, root, own, Warnings { sources, problems: problems.sorted() }))
+    Ok(build_scenario(lowered, root, own, Warnings { sources, problems: problems.sorted() }))
 }
 
 /// Builds a scenario from a parsed table, such as a modified [`Scenario::table`]. `name` is the default scenario name,
@@ -343,12 +344,12 @@ pub(super) fn validate(
 pub fn from_table(name: &str, mut root: Table, own: &Own) -> Result<Scenario, Refused> {
     let (sources, problems) = (Sources::new(), Diagnostics::new());
     presets::expand(&mut root);
-    assumed::forget_known(&mut root, None);
-    let lowered = lower::lower(&root, name, own, &problems);
+    assumed::remove_user_set(&mut root, None);
+    let lowered = lower::read_tables(&root, name, own, &problems);
     if problems.has_errors() {
         return Err(Refused { sources, problems });
     }
-    Ok(scenario(lowered, root, own, Warnings { sources, problems: problems.sorted() }))
+    Ok(build_scenario(lowered, root, own, Warnings { sources, problems: problems.sorted() }))
 }
 
 /// Computes [`Scenario::hash`] for a table.
@@ -356,7 +357,7 @@ pub(crate) fn hash_of(table: &Table) -> String {
     table.fingerprint().iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-fn scenario(lowered: Lowered, root: Table, own: &Own, warnings: Warnings) -> Scenario {
+fn build_scenario(lowered: ScenarioParts, root: Table, own: &Own, warnings: Warnings) -> Scenario {
     let hash = hash_of(&root);
     Scenario {
         name: lowered.name,
@@ -397,7 +398,7 @@ fn scenario(lowered: Lowered, root: Table, own: &Own, warnings: Warnings) -> Sce
 pub fn document(scenario: &Scenario) -> String {
     let mut table = scenario.table.clone();
     if table.get("name").is_none() {
-        set(&mut table, "name", ValueKind::String(scenario.name.clone()));
+        set_key(&mut table, "name", ValueKind::String(scenario.name.clone()));
     }
     crate::config::printed::document(&table)
 }

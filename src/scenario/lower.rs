@@ -3,46 +3,46 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::accepted::{self, Accepted};
+use super::accepted::{self, AcceptedFindings};
+use super::actors::{self, Beside};
 use super::assumed::{self, Assumed};
-use super::beside::{self, Beside};
 use super::cloud::{self, Cloud};
-use super::context::{Lower, SCHEMA, quoted};
+use super::context::{ReadContext, SCHEMA, quoted};
 use super::gaps::{self, Gap};
 use super::layout::{self, LayoutKeys};
-use super::managed::Plane;
-use super::page::Page;
+use super::managed::Hosting;
 use super::pool_strategy::PoolStrategies;
+use super::resolved_toml::ResolvedToml;
 use super::strategy::Chosen;
 use super::{
-    Limits, ObjectName, Own, app, budget, checks, cluster, fault, hops, objective, pool, probe, rollout, strategy,
+    Limits, ObjectName, Own, app, checks, cluster, fault, hops, objective, pdb, pool, probe, rollout, strategy,
     traffic, webhook,
 };
 use crate::base::{IdVec, Span};
 use crate::config::quantity::{is_label, label_of};
 use crate::config::{Diagnostics, Reader, Table};
 use crate::strategy::delivery::Rollout;
-use crate::strategy::hops::goals_within;
-use crate::strategy::rebalancing::Rebalancing;
+use crate::strategy::hops::goals_within_skew;
+use crate::strategy::rebalancing::ZoneRebalancer;
 use crate::strategy::skew::SkewPolicy;
 use crate::world::behaviour::etcd::of_kubernetes;
 use crate::world::ids::{AppId, PoolId};
-use crate::world::spec::{Layout, Spec};
+use crate::world::spec::{ClusterLayout, Spec};
 
 /// The parts of a scenario read from its table. Valid only if no error was reported.
-pub(super) struct Lowered {
+pub(super) struct ScenarioParts {
     pub(super) name: String,
     pub(super) about: String,
     pub(super) spec: Arc<Spec>,
-    pub(super) layout: Arc<Layout>,
-    pub(super) roles: IdVec<AppId, Option<super::Role>>,
+    pub(super) layout: Arc<ClusterLayout>,
+    pub(super) roles: IdVec<AppId, Option<super::WorkloadRole>>,
     pub(super) objects: IdVec<AppId, ObjectName>,
-    pub(super) accepted: Accepted,
+    pub(super) accepted: AcceptedFindings,
     pub(super) workload_limits: std::collections::BTreeMap<AppId, crate::base::Span>,
     pub(super) strategy: Chosen,
     pub(super) pool_strategies: Option<PoolStrategies>,
-    pub(super) plane: Plane,
-    pub(super) rebalancing: Rebalancing,
+    pub(super) plane: Hosting,
+    pub(super) rebalancing: ZoneRebalancer,
     pub(super) rollouts: Vec<Rollout>,
     pub(super) beside: Vec<Beside>,
     pub(super) faults: fault::Faults,
@@ -50,19 +50,24 @@ pub(super) struct Lowered {
     pub(super) objectives: objective::Objectives,
     pub(super) limits: Limits,
     pub(super) presets: Vec<String>,
-    pub(super) scope: Scope,
+    pub(super) scope: VerdictScope,
     pub(super) resolved: String,
 }
 
 /// The keys that limit a verdict without affecting the simulation.
-pub(super) struct Scope {
+pub(super) struct VerdictScope {
     pub(super) strict: bool,
     pub(super) gaps: Vec<Gap>,
     pub(super) assumed: Vec<Assumed>,
 }
 
 /// The nodes, workloads and time limits of a scenario, without the objects that refer to workloads.
-fn base_spec(cluster: &cluster::Cluster, pools: &[pool::ReadPool], apps: &[app::ReadApp<'_>], limits: &Limits) -> Spec {
+fn base_spec(
+    cluster: &cluster::Cluster,
+    pools: &[pool::ParsedPool],
+    apps: &[app::ParsedApp<'_>],
+    limits: &Limits,
+) -> Spec {
     Spec {
         control_plane: cluster.control_plane.clone(),
         pools: pools.iter().map(|read| read.spec.clone()).collect(),
@@ -79,23 +84,23 @@ fn base_spec(cluster: &cluster::Cluster, pools: &[pool::ReadPool], apps: &[app::
 }
 
 /// Reads and validates all tables of a scenario. `fallback` is the name to use if it has no `name` key.
-pub(super) fn lower(root: &Table, fallback: &str, own: &Own, problems: &Diagnostics) -> Lowered {
+pub(super) fn read_tables(root: &Table, fallback: &str, own: &Own, problems: &Diagnostics) -> ScenarioParts {
     own.check(problems);
-    let mut lower = Lower::new(root, own, problems);
+    let mut lower = ReadContext::new(root, own, problems);
     let mut reader = Reader::new(root, problems);
-    let (name, about) = lower.head(&mut reader, fallback);
-    let scope = lower.scope(&mut reader);
+    let (name, about) = lower.read_header(&mut reader, fallback);
+    let scope = lower.read_verdict_scope(&mut reader);
     let mut cluster = cluster::read(&mut lower, &reader.required("cluster"));
     let pools = pool::read(&mut lower, &reader.optional("node_pool"));
     let mut apps = app::read(&mut lower, &reader.optional("app"), &pools, &cluster.control_plane);
-    let budgets = budget::read(&mut lower, &reader.optional("budget"), &apps);
+    let budgets = pdb::read(&mut lower, &reader.optional("budget"), &apps);
     let mut strategy = strategy::read(&mut lower, &reader.required("strategy"), &pools);
     let rollouts = rollout::read(&mut lower, &reader.optional("rollout"), &mut apps);
     let objectives = objective::read(&mut lower, &reader.optional("objective"));
     let limits = objective::limits(&mut lower, &reader.optional("limits"), &strategy, objectives.max_duration);
-    let groups = traffic::groups(&mut lower, &apps, &pools);
+    let groups = traffic::read_groups(&mut lower, &apps, &pools);
     let webhooks = webhook::read(&mut lower, &reader.optional("webhook"), &apps);
-    let plane = lower.control_plane(&mut cluster, &mut strategy);
+    let plane = lower.resolve_control_plane(&mut cluster, &mut strategy);
     let (groups, webhooks) = (IdVec::from_iter(groups), IdVec::from_iter(webhooks));
     let mut spec = Spec { budgets, groups, webhooks, ..base_spec(&cluster, &pools, &apps, &limits) };
     let keys = LayoutKeys {
@@ -109,7 +114,7 @@ pub(super) fn lower(root: &Table, fallback: &str, own: &Own, problems: &Diagnost
     };
     let mut layout = layout::compile(keys, &mut spec, problems);
     spec.probes = probe::read(&mut lower, &reader.optional("probe"), &spec);
-    let given = checks::Given {
+    let given = checks::CheckInput {
         spec: &spec,
         layout: &layout,
         cluster: &cluster.given,
@@ -118,14 +123,14 @@ pub(super) fn lower(root: &Table, fallback: &str, own: &Own, problems: &Diagnost
         strategy: &strategy,
         plane,
     };
-    checks::report(&given, problems);
+    checks::validate(&given, problems);
     let faults = fault::read(&mut lower, &reader.optional("fault"), fault::Cluster { spec: &spec, layout: &layout });
-    let beside = beside::read(&mut lower, &reader.optional("actor"), &spec);
+    let beside = actors::read(&mut lower, &reader.optional("actor"), &spec);
     let objects = apps.iter().map(|app| app.object.clone()).collect();
     let accepted = accepted::read(&lower, &reader.optional("accept").items(), &spec, &objects);
-    accepted::apply(&accepted, &mut spec, &mut layout);
+    accepted::unblock_accepted(&accepted, &mut spec, &mut layout);
     reader.finish();
-    Lowered {
+    ScenarioParts {
         pool_strategies: PoolStrategies::of(&pools, &strategy),
         prices: pool::prices(&pools, problems),
         name,
@@ -150,14 +155,14 @@ pub(super) fn lower(root: &Table, fallback: &str, own: &Own, problems: &Diagnost
     }
 }
 
-impl<'a> Lower<'a> {
-    fn new(root: &Table, own: &'a Own, problems: &'a Diagnostics) -> Lower<'a> {
-        Lower {
+impl<'a> ReadContext<'a> {
+    fn new(root: &Table, own: &'a Own, problems: &'a Diagnostics) -> ReadContext<'a> {
+        ReadContext {
             problems,
             own,
-            page: Page::default(),
+            page: ResolvedToml::default(),
             cloud: Cloud::of(root),
-            strategy: cloud::tool(root).map(str::to_owned),
+            strategy: cloud::strategy_name(root).map(str::to_owned),
             is_kops: cloud::is_kops(root),
             shutdown_grace: Span::ZERO,
             presets: BTreeSet::new(),
@@ -166,42 +171,42 @@ impl<'a> Lower<'a> {
 
     /// Determines whether the control plane is managed, and the intermediate versions for the control plane and the
     /// workers.
-    fn control_plane(&self, cluster: &mut cluster::Cluster, strategy: &mut Chosen) -> Plane {
-        let plane = Plane::of(cluster.nodes.managed, strategy, self.problems);
+    fn resolve_control_plane(&self, cluster: &mut cluster::Cluster, strategy: &mut Chosen) -> Hosting {
+        let plane = Hosting::of(cluster.nodes.managed, strategy, self.problems);
         cluster.control_plane.managed = plane.provider().is_some();
-        self.walk(cluster, strategy, SkewPolicy::of(strategy.name(), plane.provider()));
+        self.resolve_upgrade_steps(cluster, strategy, SkewPolicy::of(strategy.name(), plane.provider()));
         plane
     }
 
     /// Sets the intermediate versions in the cluster and in the strategy.
-    fn walk(&self, cluster: &mut cluster::Cluster, strategy: &mut Chosen, skew: SkewPolicy) {
+    fn resolve_upgrade_steps(&self, cluster: &mut cluster::Cluster, strategy: &mut Chosen, skew: SkewPolicy) {
         let (plane, target) = (&mut cluster.control_plane, cluster.given.target);
         if !cluster.given.versions {
             return;
         }
-        let walked = strategy.hops.walk(self, (plane.from, plane.to), target);
-        plane.hops = hops::on_the_way(plane, &walked, of_kubernetes);
+        let walked = strategy.hops.versions(self, (plane.from, plane.to), target);
+        plane.hops = hops::with_etcd_versions(plane, &walked, of_kubernetes);
         // With a managed control plane, the provider is responsible for upgrading etcd.
         if !plane.managed {
-            hops::etcd_check(self, plane, target);
+            hops::check_etcd_upgrade(self, plane, target);
         }
         if walked.len() > 1 {
-            strategy.goals = goals_within(plane.from, &walked, strategy.hops.jump.then_some(skew));
+            strategy.goals = goals_within_skew(plane.from, &walked, strategy.hops.jump.then_some(skew));
         }
     }
 
-    fn scope(&mut self, reader: &mut Reader<'_>) -> Scope {
+    fn read_verdict_scope(&mut self, reader: &mut Reader<'_>) -> VerdictScope {
         let strict = reader.optional("strict");
-        self.page.given("strict", &strict);
+        self.page.line_if_set("strict", &strict);
         let gaps = gaps::read(self, reader);
         let assumed = assumed::read(self, &reader.optional(assumed::ASSUMED));
-        Scope { strict: strict.bool().unwrap_or(false), gaps, assumed }
+        VerdictScope { strict: strict.bool().unwrap_or(false), gaps, assumed }
     }
 
-    fn head(&mut self, reader: &mut Reader<'_>, fallback: &str) -> (String, String) {
+    fn read_header(&mut self, reader: &mut Reader<'_>, fallback: &str) -> (String, String) {
         let schema = reader.required("schema");
         let _ = schema.u32(SCHEMA..=SCHEMA);
-        let name = reader.optional("name").name().map_or_else(|| name_of(fallback), str::to_owned);
+        let name = reader.optional("name").name().map_or_else(|| default_name(fallback), str::to_owned);
         let about = reader.optional("about").string().unwrap_or_default().to_owned();
         self.page.line(&format!("schema = {SCHEMA}"));
         self.page.line(&format!("name = {}", quoted(&name)));
@@ -212,6 +217,6 @@ impl<'a> Lower<'a> {
 }
 
 /// Derives a default scenario name from a file stem. It must be a DNS label, so that the saved scenario parses again.
-fn name_of(file: &str) -> String {
+fn default_name(file: &str) -> String {
     if is_label(file) { file.to_owned() } else { label_of(file).unwrap_or_else(|| "scenario".to_owned()) }
 }

@@ -11,7 +11,7 @@ use crate::world::spec::ControlPlaneSpec;
 
 /// The value of `cluster.control_plane.managed`, and its location.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Given {
+pub(super) struct ManagedSetting {
     /// The provider that runs the control plane. `None` for `managed = false`.
     provider: Option<Provider>,
     place: Place,
@@ -19,7 +19,7 @@ pub(super) struct Given {
 
 /// Whether the control plane is self-hosted or managed, and what upgrades it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Plane {
+pub(super) enum Hosting {
     SelfHosted,
     /// The strategy includes this provider's upgrade of the control plane.
     InStrategy(Provider),
@@ -27,24 +27,24 @@ pub(super) enum Plane {
     BeforeStrategy(Provider),
 }
 
-pub(super) fn read(item: &Item<'_>) -> Option<Given> {
+pub(super) fn read(item: &Item<'_>) -> Option<ManagedSetting> {
     let provider = match item.value()?.kind {
         ValueKind::Bool(is_managed) => is_managed.then_some(Provider::Other),
         _ => Some(item.choice(&PROVIDERS)?),
     };
-    Some(Given { provider, place: item.place() })
+    Some(ManagedSetting { provider, place: item.place() })
 }
 
-impl Plane {
+impl Hosting {
     /// Combines `cluster.control_plane.managed` with the strategy, which takes precedence if it belongs to a provider.
-    pub(super) fn of(given: Option<Given>, strategy: &Chosen, problems: &Diagnostics) -> Plane {
+    pub(super) fn of(given: Option<ManagedSetting>, strategy: &Chosen, problems: &Diagnostics) -> Hosting {
         let asked = given.and_then(|given| given.provider);
         let own = Provider::of_strategy(strategy.name()).filter(|_| strategy.entry.hides_etcd);
         let plane = match (own, asked) {
-            (Some(own), _) => Plane::InStrategy(own),
-            (None, None | Some(Provider::Other)) if strategy.entry.hides_etcd => Plane::InStrategy(Provider::Other),
-            (None, Some(provider)) => Plane::BeforeStrategy(provider),
-            (None, None) => Plane::SelfHosted,
+            (Some(own), _) => Hosting::InStrategy(own),
+            (None, None | Some(Provider::Other)) if strategy.entry.hides_etcd => Hosting::InStrategy(Provider::Other),
+            (None, Some(provider)) => Hosting::BeforeStrategy(provider),
+            (None, None) => Hosting::SelfHosted,
         };
         if let Some(given) = given.filter(|_| asked != plane.provider() && asked != Some(Provider::Other)) {
             let name = strategy.name();
@@ -56,8 +56,8 @@ impl Plane {
 
     pub(super) const fn provider(self) -> Option<Provider> {
         match self {
-            Plane::SelfHosted => None,
-            Plane::InStrategy(provider) | Plane::BeforeStrategy(provider) => Some(provider),
+            Hosting::SelfHosted => None,
+            Hosting::InStrategy(provider) | Hosting::BeforeStrategy(provider) => Some(provider),
         }
     }
 

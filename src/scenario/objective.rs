@@ -1,8 +1,8 @@
 //! `[objective]`: the limits that an upgrade is checked against. `[limits]`: the maximum length of a simulation run.
 
-use super::context::{Lower, quoted};
+use super::context::{ReadContext, quoted};
 use super::record::{count, period, setting, span, table};
-use super::section::{Fields, Optional, Section, reference};
+use super::section::{Fields, OptionalSetting, Section, resolve_name};
 use super::strategy::Chosen;
 use crate::base::{ColdSort, Span};
 use crate::config::quantity::LONGEST;
@@ -20,19 +20,19 @@ pub struct Limits {
     pub tail: Span,
 }
 
-const OURS: &str = "rollproof's choice: the default objective is zero downtime";
+const ZERO_DOWNTIME: &str = "rollproof's choice: the default objective is zero downtime";
 /// The value that removes a limit.
 const ANY: &str = "any";
 /// The key that limits the time at risk of dropping requests. For runs with faults, it replaces the limit derived from
 /// the same faults without an upgrade.
-pub const EXPOSED: &str = "max_exposed";
+pub const EXPOSED_KEY: &str = "max_exposed";
 
 pub(super) static OBJECTIVE: Section = Section {
     entry: &table(
         "objective",
         "The limits that an upgrade must stay within for the verdict to be HOLDS.",
         &OBJECTIVE_SETTINGS,
-        &[OURS],
+        &[ZERO_DOWNTIME],
     ),
     optionals: &[&MAX_LOST, &MAX_EXPOSED, &QUORUM_BREAKS, &MAX_API_GAP, &MAX_API_DEGRADED],
 };
@@ -42,28 +42,34 @@ static OBJECTIVE_SETTINGS: [Setting; 1] = [setting(
     "\"must-complete\"",
     "Whether the upgrade must finish (`must-complete`), or may fail or stall as long as the other limits are met \
      (`may-stop-safely`).",
-    OURS,
+    ZERO_DOWNTIME,
 )];
-static MAX_LOST: Optional =
-    Optional { entry: table("max-lost", Optional::ABOUT, &MAX_LOST_SETTING, &[OURS]), word: ANY, absent: false };
+static MAX_LOST: OptionalSetting = OptionalSetting {
+    entry: table("max-lost", OptionalSetting::ABOUT, &MAX_LOST_SETTING, &[ZERO_DOWNTIME]),
+    word: ANY,
+    absent: false,
+};
 static MAX_LOST_SETTING: [Setting; 1] = [count(
     ("max_lost", "requests"),
     (0, i64::MAX as u64),
     "0",
     "Maximum number of client requests that may be lost. `any` means no limit.",
-    OURS,
+    ZERO_DOWNTIME,
 )];
-static MAX_EXPOSED: Optional =
-    Optional { entry: table("max-exposed", Optional::ABOUT, &MAX_EXPOSED_SETTING, &[OURS]), word: ANY, absent: false };
+static MAX_EXPOSED: OptionalSetting = OptionalSetting {
+    entry: table("max-exposed", OptionalSetting::ABOUT, &MAX_EXPOSED_SETTING, &[ZERO_DOWNTIME]),
+    word: ANY,
+    absent: false,
+};
 static MAX_EXPOSED_SETTING: [Setting; 1] = [span(
     "max_exposed",
     "\"0s\"",
     "Maximum time that workloads may be at risk of dropping requests, even if none is dropped. Unlimited (`any`) if \
      you set only `max_lost`.",
-    OURS,
+    ZERO_DOWNTIME,
 )];
-static QUORUM_BREAKS: Optional = Optional {
-    entry: table("quorum-breaks", Optional::ABOUT, &QUORUM_BREAKS_SETTING, &[OURS]),
+static QUORUM_BREAKS: OptionalSetting = OptionalSetting {
+    entry: table("quorum-breaks", OptionalSetting::ABOUT, &QUORUM_BREAKS_SETTING, &[ZERO_DOWNTIME]),
     word: ANY,
     absent: false,
 };
@@ -72,18 +78,21 @@ static QUORUM_BREAKS_SETTING: [Setting; 1] = [count(
     (0, i64::MAX as u64),
     "0",
     "Maximum number of times that etcd may lose quorum. `any` means no limit.",
-    OURS,
+    ZERO_DOWNTIME,
 )];
-static MAX_API_GAP: Optional =
-    Optional { entry: table("max-api-gap", Optional::ABOUT, &MAX_API_GAP_SETTING, &[OURS]), word: ANY, absent: true };
+static MAX_API_GAP: OptionalSetting = OptionalSetting {
+    entry: table("max-api-gap", OptionalSetting::ABOUT, &MAX_API_GAP_SETTING, &[ZERO_DOWNTIME]),
+    word: ANY,
+    absent: true,
+};
 static MAX_API_GAP_SETTING: [Setting; 1] = [span(
     "max_api_gap",
     "\"5s\"",
     "Longest allowed Kubernetes API outage, during which no API request can succeed. `any` means no limit.",
-    OURS,
+    ZERO_DOWNTIME,
 )];
-static MAX_API_DEGRADED: Optional = Optional {
-    entry: table("max-api-degraded", Optional::ABOUT, &MAX_API_DEGRADED_SETTING, &[OURS]),
+static MAX_API_DEGRADED: OptionalSetting = OptionalSetting {
+    entry: table("max-api-degraded", OptionalSetting::ABOUT, &MAX_API_DEGRADED_SETTING, &[ZERO_DOWNTIME]),
     word: ANY,
     absent: true,
 };
@@ -92,7 +101,7 @@ static MAX_API_DEGRADED_SETTING: [Setting; 1] = [span(
     "\"0s\"",
     "The upgrade is refuted if the Kubernetes API is partly unavailable for longer than this in total. `any` \
      means no limit.",
-    OURS,
+    ZERO_DOWNTIME,
 )];
 
 /// The keys of `[objective]` that `[objective.faults.N]` does not have.
@@ -101,8 +110,8 @@ pub(super) static WITHOUT_FAULTS: Section = Section {
     optionals: &[&MAX_DURATION],
 };
 const NO_DEADLINE: &str = "rollproof's choice: an upgrade may take any time unless you set a limit";
-static MAX_DURATION: Optional = Optional {
-    entry: table("max-duration", Optional::ABOUT, &MAX_DURATION_SETTING, &[NO_DEADLINE]),
+static MAX_DURATION: OptionalSetting = OptionalSetting {
+    entry: table("max-duration", OptionalSetting::ABOUT, &MAX_DURATION_SETTING, &[NO_DEADLINE]),
     word: ANY,
     absent: true,
 };
@@ -163,18 +172,18 @@ pub(super) struct Objectives {
 pub(super) const FAULTS_MAX: u32 = 9;
 
 /// Reads `[objective]` and any `[objective.faults.N]`.
-pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>) -> Objectives {
+pub(super) fn read(lower: &mut ReadContext<'_>, item: &Item<'_>) -> Objectives {
     let Some(mut reader) = item.table() else {
-        let plain = without_fault(lower, &Fields::defaults(&OBJECTIVE), None);
+        let plain = objective_without_faults(lower, &Fields::defaults(&OBJECTIVE), None);
         return Objectives { plain, faults: Vec::new(), max_duration: None };
     };
     let fields = Fields::read(&OBJECTIVE, &mut reader);
-    let named = read_laws(lower, &reader.optional("laws"));
+    let named = read_invariants(lower, &reader.optional("laws"));
     let duration = Fields::read(&WITHOUT_FAULTS, &mut reader);
     let by_number = reader.optional("faults");
     reader.finish();
-    let plain = without_fault(lower, &fields, named);
-    let max_duration = max_duration(lower, &duration, &plain);
+    let plain = objective_without_faults(lower, &fields, named);
+    let max_duration = read_max_duration(lower, &duration, &plain);
     let mut faults = Vec::new();
     for (key, item) in by_number.entries() {
         let number = key.name.parse().ok().filter(|number| (1..=FAULTS_MAX).contains(number));
@@ -188,15 +197,15 @@ pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>) -> Objectives {
             continue;
         };
         let fields = Fields::read(&OBJECTIVE, &mut reader);
-        let named = read_laws(lower, &reader.optional("laws"));
+        let named = read_invariants(lower, &reader.optional("laws"));
         reader.finish();
-        faults.push((number, with_faults(lower, number, &fields, named, &plain)));
+        faults.push((number, objective_with_faults(lower, number, &fields, named, &plain)));
     }
     faults.cold_sort_by_key(|(number, _)| *number);
     Objectives { plain, faults, max_duration }
 }
 
-fn max_duration(lower: &mut Lower<'_>, fields: &Fields, objective: &Objective) -> Option<Span> {
+fn read_max_duration(lower: &mut ReadContext<'_>, fields: &Fields, objective: &Objective) -> Option<Span> {
     let key = MAX_DURATION.key();
     let (most, place) = (fields.optional(key)?.span(key), fields.given(key)?);
     lower.page.lines(&fields.lines());
@@ -215,18 +224,18 @@ pub fn of_any_plan(plain: &Objective) -> Objective {
 }
 
 /// Builds the objective of `[objective.faults.N]`, using the defaults for runs with faults for omitted keys.
-fn with_faults(
-    lower: &mut Lower<'_>,
+fn objective_with_faults(
+    lower: &mut ReadContext<'_>,
     number: u32,
     fields: &Fields,
     named: Option<Vec<&'static str>>,
     plain: &Objective,
 ) -> Objective {
-    let (own, any) = (asked(fields, named.clone()), of_any_plan(plain));
+    let (own, any) = (objective_from_fields(fields, named.clone()), of_any_plan(plain));
     let given = |key: &str| fields.given(key).is_some();
     let objective = Objective {
         max_lost: if given("max_lost") { own.max_lost } else { any.max_lost },
-        max_exposed: if given(EXPOSED) { own.max_exposed } else { any.max_exposed },
+        max_exposed: if given(EXPOSED_KEY) { own.max_exposed } else { any.max_exposed },
         quorum_breaks: if given("quorum_breaks") { own.quorum_breaks } else { any.quorum_breaks },
         max_api_gap: if given("max_api_gap") { own.max_api_gap } else { any.max_api_gap },
         max_api_degraded: if given("max_api_degraded") { own.max_api_degraded } else { any.max_api_degraded },
@@ -234,15 +243,16 @@ fn with_faults(
         laws: if named.is_some() { own.laws } else { any.laws },
     };
     // Omit a default `max_exposed`: written out, it would replace the limit derived from the run without an upgrade.
-    let lines = says(&objective).into_iter().filter(|(key, _)| *key != EXPOSED || given(EXPOSED));
-    let lines: Vec<String> = lines.map(|(key, value)| format!("{key} = {value}{}", source(given(key)))).collect();
+    let lines = objective_entries(&objective).into_iter().filter(|(key, _)| *key != EXPOSED_KEY || given(EXPOSED_KEY));
+    let lines: Vec<String> =
+        lines.map(|(key, value)| format!("{key} = {value}{}", default_comment(given(key)))).collect();
     lower.page.table(&format!("[objective.faults.{number}]"), &lines);
-    print_laws(lower, &objective, named.is_some());
+    print_invariants(lower, &objective, named.is_some());
     objective
 }
 
 /// Each key of an objective except `laws`, with its value as TOML.
-pub fn says(objective: &Objective) -> [(&'static str, String); 6] {
+pub fn objective_entries(objective: &Objective) -> [(&'static str, String); 6] {
     let any = || quoted(ANY);
     let count = |most: Option<u64>| most.map_or_else(any, |most| most.to_string());
     let span = |most: Option<Span>| most.map_or_else(any, |most| quoted(&most.to_string()));
@@ -253,7 +263,7 @@ pub fn says(objective: &Objective) -> [(&'static str, String); 6] {
     [
         ("completion", quoted(completion)),
         ("max_lost", count(objective.max_lost)),
-        (EXPOSED, span(objective.max_exposed)),
+        (EXPOSED_KEY, span(objective.max_exposed)),
         ("quorum_breaks", count(objective.quorum_breaks)),
         ("max_api_gap", span(objective.max_api_gap)),
         ("max_api_degraded", span(objective.max_api_degraded)),
@@ -261,12 +271,12 @@ pub fn says(objective: &Objective) -> [(&'static str, String); 6] {
 }
 
 /// Builds an objective from a table's values. `named` lists the invariants to check, and defaults to every invariant.
-fn asked(fields: &Fields, named: Option<Vec<&'static str>>) -> Objective {
+fn objective_from_fields(fields: &Fields, named: Option<Vec<&'static str>>) -> Objective {
     // Losing a request implies time at risk, so setting only `max_lost` makes `max_exposed` unlimited.
-    let only_lost = fields.given("max_lost").is_some() && fields.given(EXPOSED).is_none();
+    let only_lost = fields.given("max_lost").is_some() && fields.given(EXPOSED_KEY).is_none();
     Objective {
         max_lost: fields.optional("max_lost").map(|values| values.count("max_lost")),
-        max_exposed: fields.optional(EXPOSED).map(|values| values.span(EXPOSED)).filter(|_| !only_lost),
+        max_exposed: fields.optional(EXPOSED_KEY).map(|values| values.span(EXPOSED_KEY)).filter(|_| !only_lost),
         quorum_breaks: fields.optional("quorum_breaks").map(|values| values.count("quorum_breaks")),
         max_api_gap: fields.optional("max_api_gap").map(|values| values.span("max_api_gap")),
         max_api_degraded: fields.optional("max_api_degraded").map(|values| values.span("max_api_degraded")),
@@ -279,43 +289,52 @@ fn asked(fields: &Fields, named: Option<Vec<&'static str>>) -> Objective {
 }
 
 /// Builds the objective of `[objective]` and adds it to the resolved scenario.
-fn without_fault(lower: &mut Lower<'_>, fields: &Fields, named: Option<Vec<&'static str>>) -> Objective {
+fn objective_without_faults(
+    lower: &mut ReadContext<'_>,
+    fields: &Fields,
+    named: Option<Vec<&'static str>>,
+) -> Objective {
     let laws_given = named.is_some();
-    let objective = asked(fields, named);
+    let objective = objective_from_fields(fields, named);
     let lines = fields.lines().into_iter().map(|line| match line.split(' ').next() {
-        Some(EXPOSED) if objective.max_exposed.is_none() => format!("{EXPOSED} = \"{ANY}\""),
+        Some(EXPOSED_KEY) if objective.max_exposed.is_none() => format!("{EXPOSED_KEY} = \"{ANY}\""),
         Some(_) | None => line,
     });
     lower.page.table("[objective]", &lines.collect::<Vec<_>>());
-    print_laws(lower, &objective, laws_given);
+    print_invariants(lower, &objective, laws_given);
     objective
 }
 
-fn print_laws(lower: &mut Lower<'_>, objective: &Objective, given: bool) {
+fn print_invariants(lower: &mut ReadContext<'_>, objective: &Objective, given: bool) {
     let names: Vec<String> = objective.laws.iter().map(|law| quoted(law)).collect();
-    lower.page.line(&format!("laws = [{}]{}", names.join(", "), source(given)));
+    lower.page.line(&format!("laws = [{}]{}", names.join(", "), default_comment(given)));
 }
 
 /// The `# default:` comment for an objective key, or an empty string if the scenario sets the key.
-fn source(given: bool) -> String {
-    if given { String::new() } else { format!("  # default: {OURS}") }
+fn default_comment(given: bool) -> String {
+    if given { String::new() } else { format!("  # default: {ZERO_DOWNTIME}") }
 }
 
 /// Reads the invariant names in `laws`, and reports unknown ones. `None` if the key is absent.
-fn read_laws(lower: &Lower<'_>, item: &Item<'_>) -> Option<Vec<&'static str>> {
+fn read_invariants(lower: &ReadContext<'_>, item: &Item<'_>) -> Option<Vec<&'static str>> {
     item.value()?;
     let known = laws::CATALOG.iter().map(laws::Law::name);
     let mut found = Vec::new();
     for law in item.items() {
-        let index = law.string().and_then(|name| reference(lower.problems, &law, name, "invariant", known.clone()));
+        let index = law.string().and_then(|name| resolve_name(lower.problems, &law, name, "invariant", known.clone()));
         found.extend(index.map(|index| laws::CATALOG[index].name()));
     }
     Some(found)
 }
 
 /// Reads `[limits]`. The default time limit is extended if the upgrade is expected or allowed to take longer.
-pub(super) fn limits(lower: &mut Lower<'_>, item: &Item<'_>, strategy: &Chosen, max_duration: Option<Span>) -> Limits {
-    let fields = Fields::within(&LIMITS, item);
+pub(super) fn limits(
+    lower: &mut ReadContext<'_>,
+    item: &Item<'_>,
+    strategy: &Chosen,
+    max_duration: Option<Span>,
+) -> Limits {
+    let fields = Fields::read_or_defaults(&LIMITS, item);
     let (mut horizon, mut lines) = (fields.values.span("horizon"), fields.lines());
     let window = strategy.actor().maintenance_window().filter(|window| window.lasts < window.every);
     let windows = window.map(|window| window.opens + window.every * WINDOWS_SIMULATED);

@@ -7,7 +7,7 @@ use serde::Serialize;
 use serde_json::{Value as Json, json};
 
 use super::Scenario;
-use super::context::Lower;
+use super::context::ReadContext;
 use crate::base::CollectMap;
 use crate::config::{Problem, Reader, ValueKind, code};
 use crate::world::ids::AppId;
@@ -59,9 +59,9 @@ impl fmt::Display for ObjectName {
 }
 
 /// Reads `object` from a workload's table.
-pub(super) fn read(lower: &mut Lower<'_>, reader: &mut Reader<'_>) -> Option<ObjectName> {
+pub(super) fn read(lower: &mut ReadContext<'_>, reader: &mut Reader<'_>) -> Option<ObjectName> {
     let item = reader.optional("object");
-    lower.page.given("object", &item);
+    lower.page.line_if_set("object", &item);
     let object = ObjectName::parse(item.string()?);
     if object.is_none() {
         let problem = Problem::error(code::VALUE, "`object` must have the form KIND NAMESPACE/NAME", item.place());

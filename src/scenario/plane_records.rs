@@ -1,16 +1,17 @@
 //! Setting definitions for `[cluster.control_plane]`, `[cluster.etcd]` and `[cluster.timings]`.
 
-use super::record::{MACHINE_RARE, count, dist, estimate, flag, period, resource, setting, span, table};
-use super::section::{Optional, Section};
+use super::record::{NODE_WARN_BELOW, count, dist, estimate, flag, period, resource, setting, span, table};
+use super::section::{OptionalSetting, Section};
 use crate::base::Span;
 use crate::config::{Entry, Kind, Resource, Setting};
 use crate::world::spec::CONTROLLER_LIMIT_MAX;
 
-const ELECTION: &str = "kubernetes component-base/config/v1alpha1/defaults.go";
-const NODES: &str = "kubernetes pkg/controller/nodelifecycle/config/v1alpha1/defaults.go";
-const CLIENT_LIMITS: &str = "kube-controller-manager flag defaults, as listed in kops pkg/apis/kops/componentconfig.go";
-const WORKERS: &str = "kubernetes pkg/controller/*/config/v1alpha1/defaults.go";
-const ETCD: &str = "etcd embed/config.go";
+const ELECTION_SOURCE: &str = "kubernetes component-base/config/v1alpha1/defaults.go";
+const NODE_LIFECYCLE_SOURCE: &str = "kubernetes pkg/controller/nodelifecycle/config/v1alpha1/defaults.go";
+const CLIENT_LIMITS_SOURCE: &str =
+    "kube-controller-manager flag defaults, as listed in kops pkg/apis/kops/componentconfig.go";
+const WORKERS_SOURCE: &str = "kubernetes pkg/controller/*/config/v1alpha1/defaults.go";
+const ETCD_SOURCE: &str = "etcd embed/config.go";
 
 pub(super) static CONTROL_PLANE: Section = Section {
     entry: &table(
@@ -43,14 +44,14 @@ static CONTROL_PLANE_SETTINGS: [Setting; 7] = [
         "kops: control-plane nodes have the taint node-role.kubernetes.io/master:NoSchedule",
     ),
     resource(
-        ("cpu", Resource::Cpu, MACHINE_RARE),
+        ("cpu", Resource::Cpu, NODE_WARN_BELOW),
         (1, 1_000_000),
         "1000",
         "Allocatable CPU of each control-plane node.",
         "kops upup/pkg/fi/cloudup/populateinstancegroup_spec.go: m3.medium, one core",
     ),
     resource(
-        ("memory", Resource::Memory, MACHINE_RARE),
+        ("memory", Resource::Memory, NODE_WARN_BELOW),
         (1, 100_000_000),
         "3700",
         "Allocatable memory of each control-plane node.",
@@ -83,8 +84,8 @@ pub(super) static API_SERVER: Section = Section {
     ),
     optionals: &[&LIVENESS_FAILURES],
 };
-static LIVENESS_FAILURES: Optional = Optional {
-    entry: table("liveness-failures", Optional::ABOUT, &LIVENESS_FAILURES_SETTING, &["kops upup/models/nodeup"]),
+static LIVENESS_FAILURES: OptionalSetting = OptionalSetting {
+    entry: table("liveness-failures", OptionalSetting::ABOUT, &LIVENESS_FAILURES_SETTING, &["kops upup/models/nodeup"]),
     word: "by-tool",
     absent: true,
 };
@@ -142,7 +143,7 @@ pub(super) static CONTROLLERS: Section = Section {
         "controllers",
         "Settings of kube-controller-manager. The leader election settings also apply to kube-scheduler.",
         &CONTROLLERS_SETTINGS,
-        &[ELECTION, NODES],
+        &[ELECTION_SOURCE, NODE_LIFECYCLE_SOURCE],
     ),
     optionals: &[&NODE_MONITOR_GRACE, &EVICTION, &RESTART],
 };
@@ -151,26 +152,26 @@ static CONTROLLERS_SETTINGS: [Setting; 15] = [
         "node_monitor_period",
         "\"5s\"",
         "How often the node lifecycle controller checks node health (--node-monitor-period).",
-        NODES,
+        NODE_LIFECYCLE_SOURCE,
     ),
     period(
         "lease_duration",
         "\"15s\"",
         "Time without renewal after which another candidate can take over the leader's Lease \
          (--leader-elect-lease-duration).",
-        ELECTION,
+        ELECTION_SOURCE,
     ),
     period(
         "renew_deadline",
         "\"10s\"",
         "Time after which a leader that cannot renew its Lease exits (--leader-elect-renew-deadline).",
-        ELECTION,
+        ELECTION_SOURCE,
     ),
     period(
         "retry_period",
         "\"2s\"",
         "Interval between attempts to acquire or renew the leader Lease (--leader-elect-retry-period).",
-        ELECTION,
+        ELECTION_SOURCE,
     ),
     span(
         "toleration",
@@ -183,7 +184,7 @@ static CONTROLLERS_SETTINGS: [Setting; 15] = [
         "\"5m\"",
         "Time after a node's last heartbeat at which its pods are deleted (--pod-eviction-timeout). Used with \
          `eviction = \"timeout\"`.",
-        NODES,
+        NODE_LIFECYCLE_SOURCE,
     ),
     dist(
         "cache_sync",
@@ -200,49 +201,49 @@ static CONTROLLERS_SETTINGS: [Setting; 15] = [
         "20",
         "Sustained rate of API requests of each controller (--kube-api-qps). When many pods are evicted at once, \
          it limits how soon they leave the endpoints and are replaced.",
-        CLIENT_LIMITS,
+        CLIENT_LIMITS_SOURCE,
     ),
     count(
         ("kube_api_burst", "requests"),
         (1, CONTROLLER_LIMIT_MAX),
         "30",
         "API requests that each controller can send at once before `kube_api_qps` applies (--kube-api-burst).",
-        CLIENT_LIMITS,
+        CLIENT_LIMITS_SOURCE,
     ),
     count(
         ("concurrent_deployment_syncs", "workers"),
         (1, CONTROLLER_LIMIT_MAX),
         "5",
         "Number of Deployments that are reconciled at the same time (--concurrent-deployment-syncs).",
-        WORKERS,
+        WORKERS_SOURCE,
     ),
     count(
         ("concurrent_statefulset_syncs", "workers"),
         (1, CONTROLLER_LIMIT_MAX),
         "5",
         "Number of StatefulSets that are reconciled at the same time (--concurrent-statefulset-syncs).",
-        WORKERS,
+        WORKERS_SOURCE,
     ),
     count(
         ("concurrent_daemonset_syncs", "workers"),
         (1, CONTROLLER_LIMIT_MAX),
         "2",
         "Number of DaemonSets that are reconciled at the same time (--concurrent-daemonset-syncs).",
-        WORKERS,
+        WORKERS_SOURCE,
     ),
     count(
         ("concurrent_replicaset_syncs", "workers"),
         (1, CONTROLLER_LIMIT_MAX),
         "5",
         "Number of ReplicaSets that are reconciled at the same time (--concurrent-replicaset-syncs).",
-        WORKERS,
+        WORKERS_SOURCE,
     ),
     count(
         ("concurrent_job_syncs", "workers"),
         (1, CONTROLLER_LIMIT_MAX),
         "5",
         "Number of Jobs that are reconciled at the same time (--concurrent-job-syncs).",
-        WORKERS,
+        WORKERS_SOURCE,
     ),
     count(
         ("concurrent_service_endpoint_syncs", "workers"),
@@ -250,11 +251,11 @@ static CONTROLLERS_SETTINGS: [Setting; 15] = [
         "5",
         "Number of Services whose EndpointSlices are reconciled at the same time \
          (--concurrent-service-endpoint-syncs).",
-        WORKERS,
+        WORKERS_SOURCE,
     ),
 ];
-static NODE_MONITOR_GRACE: Optional = Optional {
-    entry: table("node-monitor-grace", Optional::ABOUT, &NODE_MONITOR_GRACE_SETTING, &[NODES]),
+static NODE_MONITOR_GRACE: OptionalSetting = OptionalSetting {
+    entry: table("node-monitor-grace", OptionalSetting::ABOUT, &NODE_MONITOR_GRACE_SETTING, &[NODE_LIFECYCLE_SOURCE]),
     word: "by-version",
     absent: true,
 };
@@ -264,8 +265,8 @@ static NODE_MONITOR_GRACE_SETTING: [Setting; 1] = [period(
     "Time without a heartbeat after which a node's Ready condition becomes Unknown (--node-monitor-grace-period).",
     "kubernetes PR 126287: the node monitor grace period is 40 s before 1.32, and 50 s since",
 )];
-static EVICTION: Optional = Optional {
-    entry: table("eviction", Optional::ABOUT, &EVICTION_SETTING, &[NODES]),
+static EVICTION: OptionalSetting = OptionalSetting {
+    entry: table("eviction", OptionalSetting::ABOUT, &EVICTION_SETTING, &[NODE_LIFECYCLE_SOURCE]),
     word: "by-version",
     absent: true,
 };
@@ -277,8 +278,8 @@ static EVICTION_SETTING: [Setting; 1] = [setting(
      `timeout`: after --pod-eviction-timeout.",
     "kubernetes pkg/features/kube_features.go: TaintBasedEvictions is enabled by default since 1.13",
 )];
-static RESTART: Optional = Optional {
-    entry: table("restart", Optional::ABOUT, &RESTART_SETTING, &["kubernetes pkg/kubelet/kuberuntime"]),
+static RESTART: OptionalSetting = OptionalSetting {
+    entry: table("restart", OptionalSetting::ABOUT, &RESTART_SETTING, &["kubernetes pkg/kubelet/kuberuntime"]),
     word: "never",
     absent: false,
 };
@@ -290,26 +291,31 @@ static RESTART_SETTING: [Setting; 1] = [dist(
 )];
 
 pub(super) static ETCD_SECTION: Section = Section {
-    entry: &table("etcd", "The etcd cluster, with one member on each control-plane node.", &ETCD_SETTINGS, &[ETCD]),
+    entry: &table(
+        "etcd",
+        "The etcd cluster, with one member on each control-plane node.",
+        &ETCD_SETTINGS,
+        &[ETCD_SOURCE],
+    ),
     optionals: &[&PRE_VOTE, &FSYNC_BUSY],
 };
 /// The longest election timeout that etcd accepts. Source: etcd embed/config.go, maxElectionMs.
-const MAX_ELECTION: Span = Span::secs(50);
+const MAX_ELECTION_TIMEOUT: Span = Span::secs(50);
 static ETCD_SETTINGS: [Setting; 3] = [
     setting(
         "heartbeat",
         Kind::Duration { min: Span::millis(1), max: Span::secs(10) },
         "\"100ms\"",
         "Interval between the etcd leader's heartbeats (--heartbeat-interval).",
-        ETCD,
+        ETCD_SOURCE,
     ),
     setting(
         "election",
-        Kind::Duration { min: Span::millis(5), max: MAX_ELECTION },
+        Kind::Duration { min: Span::millis(5), max: MAX_ELECTION_TIMEOUT },
         "\"1s\"",
         "Time without a heartbeat after which an etcd follower starts an election (--election-timeout). Must be at \
          least five times `heartbeat`.",
-        ETCD,
+        ETCD_SOURCE,
     ),
     dist(
         "fsync",
@@ -318,8 +324,8 @@ static ETCD_SETTINGS: [Setting; 3] = [
         "etcd op-guide/performance and hardware pages: under 10 ms at the 99th percentile on SSDs",
     ),
 ];
-static PRE_VOTE: Optional = Optional {
-    entry: table("pre-vote", Optional::ABOUT, &PRE_VOTE_SETTING, &[ETCD]),
+static PRE_VOTE: OptionalSetting = OptionalSetting {
+    entry: table("pre-vote", OptionalSetting::ABOUT, &PRE_VOTE_SETTING, &[ETCD_SOURCE]),
     word: "by-version",
     absent: true,
 };
@@ -330,8 +336,8 @@ static PRE_VOTE_SETTING: [Setting; 1] = [flag(
     "etcd embed/config.go: pre-vote is disabled up to 3.4, and enabled since 3.5",
 )];
 
-static FSYNC_BUSY: Optional = Optional {
-    entry: table("fsync-busy", Optional::ABOUT, &FSYNC_BUSY_SETTING, &["etcd op-guide/hardware"]),
+static FSYNC_BUSY: OptionalSetting = OptionalSetting {
+    entry: table("fsync-busy", OptionalSetting::ABOUT, &FSYNC_BUSY_SETTING, &["etcd op-guide/hardware"]),
     word: "none",
     absent: true,
 };
@@ -345,8 +351,8 @@ static FSYNC_BUSY_SETTING: [Setting; 1] = [dist(
 )];
 
 pub(super) static TIMINGS: Section = Section { entry: &TIMINGS_ENTRY, optionals: &[&PROXY_MIN_SYNC, &RECLAIM] };
-static PROXY_MIN_SYNC: Optional = Optional {
-    entry: table("proxy-min-sync", Optional::ABOUT, &PROXY_MIN_SYNC_SETTING, &["kubernetes PR 92836"]),
+static PROXY_MIN_SYNC: OptionalSetting = OptionalSetting {
+    entry: table("proxy-min-sync", OptionalSetting::ABOUT, &PROXY_MIN_SYNC_SETTING, &["kubernetes PR 92836"]),
     word: "by-version",
     absent: true,
 };
@@ -357,8 +363,8 @@ static PROXY_MIN_SYNC_SETTING: [Setting; 1] = [span(
     "kubernetes PR 92836: kube-proxy's minimum sync period is 0 s before 1.20, and 1 s since; kube-up and GKE set 10 \
      s (cluster/gce/gci/configure-helper.sh)",
 )];
-static RECLAIM: Optional = Optional {
-    entry: table("reclaim", Optional::ABOUT, &RECLAIM_SETTING, &["kubernetes pkg/kubelet/kubelet.go"]),
+static RECLAIM: OptionalSetting = OptionalSetting {
+    entry: table("reclaim", OptionalSetting::ABOUT, &RECLAIM_SETTING, &["kubernetes pkg/kubelet/kubelet.go"]),
     word: "by-version",
     absent: true,
 };

@@ -1,7 +1,7 @@
 //! Setting definitions for `[[node_pool]]`, instances, node groups and `[cluster.cloud]`.
 
-use super::record::{MACHINE_RARE, count, dist, estimate, flag, period, resource, setting, span, table};
-use super::section::{Optional, Presets, Section};
+use super::record::{NODE_WARN_BELOW, count, dist, estimate, flag, period, resource, setting, span, table};
+use super::section::{OptionalSetting, Presets, Section};
 use crate::config::{Kind, Resource, Setting};
 
 const NODE_TYPE: &str = "kops upup/pkg/fi/cloudup/populateinstancegroup_spec.go: t2.medium, two cores and 4 GiB";
@@ -27,14 +27,14 @@ static POOL_SETTINGS: [Setting; 8] = [
         "kops docs/operations/high_availability.md",
     ),
     resource(
-        ("cpu", Resource::Cpu, MACHINE_RARE),
+        ("cpu", Resource::Cpu, NODE_WARN_BELOW),
         (1, 1_000_000),
         "2000",
         "Allocatable CPU of each node in the pool.",
         NODE_TYPE,
     ),
     resource(
-        ("memory", Resource::Memory, MACHINE_RARE),
+        ("memory", Resource::Memory, NODE_WARN_BELOW),
         (1, 100_000_000),
         "3800",
         "Allocatable memory of each node in the pool.",
@@ -72,12 +72,12 @@ static POOL_SETTINGS: [Setting; 8] = [
 /// The instance presets for the `machine` key of the control plane and of node pools.
 pub(super) static MACHINES: Presets = Presets {
     about: "Start-up and shutdown behaviour of the instances (VMs) that the nodes run on.",
-    all: &[&EC2, &IMAGE, &GCE, &AZURE, &IN_PLACE],
+    all: &[&EC2, &EC2_IMAGE, &GCE, &AZURE, &IN_PLACE],
     source: "rollproof's choice: by default, instances behave like those of kOps on AWS, which download their binaries \
          at boot",
 };
 
-struct Machine {
+struct MachineDefaults {
     source: &'static str,
     shutdown: &'static str,
     launch: &'static str,
@@ -86,7 +86,7 @@ struct Machine {
     volume_attach: &'static str,
 }
 
-const fn machine(own: &Machine) -> [Setting; 6] {
+const fn machine_settings(own: &MachineDefaults) -> [Setting; 6] {
     let source = own.source;
     [
         dist(
@@ -128,7 +128,7 @@ static EC2: Section = Section {
     ),
     optionals: &[&SHUTDOWN_GRACE],
 };
-static EC2_SETTINGS: [Setting; 6] = machine(&Machine {
+static EC2_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
     source: estimate!(
         "all start-up steps of a kOps node on EC2 add up to 2 to 3 minutes (kops issue 6349), of which boot is 20 to \
          60 s and nodeup 60 to 150 s"
@@ -140,19 +140,19 @@ static EC2_SETTINGS: [Setting; 6] = machine(&Machine {
     volume_attach: "{ uniform = [\"15s\", \"60s\"] }",
 });
 
-static IMAGE: Section = Section {
+static EC2_IMAGE: Section = Section {
     entry: &table(
         "ec2-image",
         "An EC2 instance that boots from an image with all binaries preinstalled.",
-        &IMAGE_SETTINGS,
-        &[EC2_BOOTS],
+        &EC2_IMAGE_SETTINGS,
+        &[EC2_BOOT_SOURCE],
     ),
     optionals: &[&SHUTDOWN_GRACE],
 };
-const EC2_BOOTS: &str = "awslabs/amazon-eks-ami issue 1099: nodes register 28 to 39 s after the launch request; \
+const EC2_BOOT_SOURCE: &str = "awslabs/amazon-eks-ami issue 1099: nodes register 28 to 39 s after the launch request; \
      aws/karpenter-provider-aws issues 3102 and 6128: Ready after 70 to 100 s";
-static IMAGE_SETTINGS: [Setting; 6] = machine(&Machine {
-    source: EC2_BOOTS,
+static EC2_IMAGE_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
+    source: EC2_BOOT_SOURCE,
     shutdown: "{ uniform = [\"5s\", \"30s\"] }",
     launch: "{ uniform = [\"10s\", \"40s\"] }",
     boot: "{ lognormal = { median = \"50s\", p99 = \"1m40s\" } }",
@@ -161,13 +161,13 @@ static IMAGE_SETTINGS: [Setting; 6] = machine(&Machine {
 });
 
 static GCE: Section = Section {
-    entry: &table("gce", "A Compute Engine instance, as provisioned by GKE.", &GCE_SETTINGS, &[GCE_BOOTS]),
+    entry: &table("gce", "A Compute Engine instance, as provisioned by GKE.", &GCE_SETTINGS, &[GCE_BOOT_SOURCE]),
     optionals: &[&SHUTDOWN_GRACE],
 };
-const GCE_BOOTS: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md: on GCE, usually 3 to 4 minutes from a \
+const GCE_BOOT_SOURCE: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md: on GCE, usually 3 to 4 minutes from a \
     scale-up request until pods run";
-static GCE_SETTINGS: [Setting; 6] = machine(&Machine {
-    source: GCE_BOOTS,
+static GCE_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
+    source: GCE_BOOT_SOURCE,
     shutdown: "{ uniform = [\"5s\", \"30s\"] }",
     launch: "{ uniform = [\"10s\", \"40s\"] }",
     boot: "{ lognormal = { median = \"2m15s\", p99 = \"4m\" } }",
@@ -180,14 +180,14 @@ static AZURE: Section = Section {
         "azure",
         "An instance in an Azure Virtual Machine Scale Set, as provisioned by AKS.",
         &AZURE_SETTINGS,
-        &[AZURE_BOOTS],
+        &[AZURE_BOOT_SOURCE],
     ),
     optionals: &[&SHUTDOWN_GRACE],
 };
-const AZURE_BOOTS: &str = "Azure/AKS issue 1898: adding a node takes about 5 minutes; AKS documentation gives the \
-    same time for pods that wait for a new node";
-static AZURE_SETTINGS: [Setting; 6] = machine(&Machine {
-    source: AZURE_BOOTS,
+const AZURE_BOOT_SOURCE: &str = "Azure/AKS issue 1898: adding a node takes about 5 minutes; AKS documentation gives \
+    the same time for pods that wait for a new node";
+static AZURE_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
+    source: AZURE_BOOT_SOURCE,
     shutdown: "{ uniform = [\"5s\", \"30s\"] }",
     launch: "{ uniform = [\"10s\", \"40s\"] }",
     boot: "{ lognormal = { median = \"3m\", p99 = \"8m\" } }",
@@ -205,7 +205,7 @@ static IN_PLACE: Section = Section {
     ),
     optionals: &[&SHUTDOWN_GRACE],
 };
-static IN_PLACE_SETTINGS: [Setting; 6] = machine(&Machine {
+static IN_PLACE_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
     source: "rollproof's estimate of in-place restart times: based on stopping Kubernetes 1.20.2 processes for 5 s on \
              a 2-core Linux host",
     shutdown: "{ uniform = [\"200ms\", \"2s\"] }",
@@ -215,8 +215,13 @@ static IN_PLACE_SETTINGS: [Setting; 6] = machine(&Machine {
     volume_attach: "\"0s\"",
 });
 
-static SHUTDOWN_GRACE: Optional = Optional {
-    entry: table("shutdown-grace", Optional::ABOUT, &SHUTDOWN_GRACE_SETTING, &["kubernetes pkg/kubelet/nodeshutdown"]),
+static SHUTDOWN_GRACE: OptionalSetting = OptionalSetting {
+    entry: table(
+        "shutdown-grace",
+        OptionalSetting::ABOUT,
+        &SHUTDOWN_GRACE_SETTING,
+        &["kubernetes pkg/kubelet/nodeshutdown"],
+    ),
     word: "by-tool",
     absent: true,
 };
@@ -229,8 +234,8 @@ static SHUTDOWN_GRACE_SETTING: [Setting; 1] = [span(
      (pkg/model/components/kubelet.go; not with the AWS VPC CNI)",
 )];
 
-static MIN_SIZE: Optional = Optional {
-    entry: table("min-size", Optional::ABOUT, &MIN_SIZE_SETTING, &[AUTOSCALER]),
+static MIN_SIZE: OptionalSetting = OptionalSetting {
+    entry: table("min-size", OptionalSetting::ABOUT, &MIN_SIZE_SETTING, &[AUTOSCALER_SOURCE]),
     word: "none",
     absent: true,
 };
@@ -239,10 +244,10 @@ static MIN_SIZE_SETTING: [Setting; 1] = [count(
     (0, 100_000),
     "1",
     "Minimum number of nodes that the Cluster Autoscaler keeps in the pool. Requires `max_size`.",
-    AUTOSCALER,
+    AUTOSCALER_SOURCE,
 )];
-static MAX_SIZE: Optional = Optional {
-    entry: table("max-size", Optional::ABOUT, &MAX_SIZE_SETTING, &[AUTOSCALER]),
+static MAX_SIZE: OptionalSetting = OptionalSetting {
+    entry: table("max-size", OptionalSetting::ABOUT, &MAX_SIZE_SETTING, &[AUTOSCALER_SOURCE]),
     word: "none",
     absent: true,
 };
@@ -251,9 +256,9 @@ static MAX_SIZE_SETTING: [Setting; 1] = [count(
     (1, 100_000),
     "10",
     "Maximum number of nodes that the Cluster Autoscaler can scale the pool to. If unset, the pool is not autoscaled.",
-    AUTOSCALER,
+    AUTOSCALER_SOURCE,
 )];
-const AUTOSCALER: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md: --nodes=min:max:group";
+const AUTOSCALER_SOURCE: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md: --nodes=min:max:group";
 
 /// The node group presets for the `group` key of the control plane and of node pools.
 pub(super) static NODE_GROUPS: Presets = Presets {
@@ -262,7 +267,7 @@ pub(super) static NODE_GROUPS: Presets = Presets {
     source: "rollproof's choice: by default, a node group behaves like those of kOps on AWS",
 };
 
-struct NodeGroup {
+struct NodeGroupDefaults {
     fallback: (&'static str, &'static str),
     retry: &'static str,
     retry_source: &'static str,
@@ -272,7 +277,7 @@ struct NodeGroup {
     rebalance_drain: (&'static str, &'static str),
 }
 
-const fn node_group(own: &NodeGroup) -> [Setting; 8] {
+const fn node_group_settings(own: &NodeGroupDefaults) -> [Setting; 8] {
     [
         flag(
             "zone_fallback",
@@ -333,8 +338,8 @@ const fn node_group(own: &NodeGroup) -> [Setting; 8] {
     ]
 }
 
-const OFF: &str = "rollproof's choice: instance health checks are off, so that automatic replacement does not shorten \
-                   injected faults; real Auto Scaling groups enable them";
+const HEALTH_CHECKS_OFF: &str = "rollproof's choice: instance health checks are off, so that automatic replacement \
+                   does not shorten injected faults; real Auto Scaling groups enable them";
 
 static AUTO_SCALING_GROUP: Section = Section {
     entry: &table(
@@ -349,13 +354,13 @@ static AUTO_SCALING_GROUP: Section = Section {
     ),
     optionals: &[&ZONE_CAPACITY],
 };
-static AUTO_SCALING_GROUP_SETTINGS: [Setting; 8] = node_group(&AUTO_SCALING);
-static MANAGED_NODE_GROUP_SETTINGS: [Setting; 8] = node_group(&NodeGroup {
-    rebalance: ("true", REBALANCES),
+static AUTO_SCALING_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&AUTO_SCALING);
+static MANAGED_NODE_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&NodeGroupDefaults {
+    rebalance: ("true", REBALANCE_SOURCE),
     rebalance_drain: ("\"15m\"", "EKS user guide, \"Simplify node lifecycle with managed node groups\": AZRebalance"),
     ..AUTO_SCALING
 });
-const AUTO_SCALING: NodeGroup = NodeGroup {
+const AUTO_SCALING: NodeGroupDefaults = NodeGroupDefaults {
     fallback: (
         "true",
         "Amazon EC2 Auto Scaling, Availability Zone distribution: a failed launch is retried in another zone",
@@ -363,7 +368,7 @@ const AUTO_SCALING: NodeGroup = NodeGroup {
     retry: "\"30s\"",
     retry_source: estimate!("Auto Scaling activity histories show failed launches from about 30 s to minutes apart"),
     scale_in: ("\"oldest-template\"", "Amazon EC2 Auto Scaling, default termination policy"),
-    health_source: OFF,
+    health_source: HEALTH_CHECKS_OFF,
     rebalance: (
         "false",
         "rollproof's choice: zone rebalancing is off, because this preset also models other tools' node groups; real \
@@ -379,11 +384,11 @@ static MANAGED_NODE_GROUP: Section = Section {
         "managed-node-group",
         "The Auto Scaling group of an EKS managed node group, in which zone rebalancing cannot be disabled.",
         &MANAGED_NODE_GROUP_SETTINGS,
-        &["Amazon EC2 Auto Scaling, Availability Zone distribution", REBALANCES],
+        &["Amazon EC2 Auto Scaling, Availability Zone distribution", REBALANCE_SOURCE],
     ),
     optionals: &[&ZONE_CAPACITY],
 };
-const REBALANCES: &str = "aws/containers-roadmap issue 1453";
+const REBALANCE_SOURCE: &str = "aws/containers-roadmap issue 1453";
 
 static INSTANCE_GROUP: Section = Section {
     entry: &table(
@@ -394,7 +399,7 @@ static INSTANCE_GROUP: Section = Section {
     ),
     optionals: &[&ZONE_CAPACITY],
 };
-static INSTANCE_GROUP_SETTINGS: [Setting; 8] = node_group(&NodeGroup {
+static INSTANCE_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&NodeGroupDefaults {
     fallback: ("false", "GKE: each instance group launches instances only in its own zone"),
     retry: "\"15s\"",
     retry_source: estimate!(
@@ -418,7 +423,7 @@ static SCALE_SET: Section = Section {
     ),
     optionals: &[&ZONE_CAPACITY],
 };
-static SCALE_SET_SETTINGS: [Setting; 8] = node_group(&NodeGroup {
+static SCALE_SET_SETTINGS: [Setting; 8] = node_group_settings(&NodeGroupDefaults {
     fallback: ("false", "AKS troubleshooting, ZonalAllocationFailed and AllocationFailed: the request fails"),
     retry: "\"60s\"",
     retry_source: estimate!("a scale set fails the launch request, and AKS retries it"),
@@ -428,8 +433,8 @@ static SCALE_SET_SETTINGS: [Setting; 8] = node_group(&NodeGroup {
     rebalance_drain: NO_DRAIN,
 });
 
-static ZONE_CAPACITY: Optional = Optional {
-    entry: table("zone-capacity", Optional::ABOUT, &ZONE_CAPACITY_SETTING, &["rollproof"]),
+static ZONE_CAPACITY: OptionalSetting = OptionalSetting {
+    entry: table("zone-capacity", OptionalSetting::ABOUT, &ZONE_CAPACITY_SETTING, &["rollproof"]),
     word: "unlimited",
     absent: true,
 };
@@ -451,8 +456,8 @@ pub(super) static CLOUD: Section = Section {
     ),
     optionals: &[&QUOTA],
 };
-static QUOTA: Optional = Optional {
-    entry: table("quota", Optional::ABOUT, &QUOTA_SETTING, &["AWS Service Quotas; Compute Engine quotas"]),
+static QUOTA: OptionalSetting = OptionalSetting {
+    entry: table("quota", OptionalSetting::ABOUT, &QUOTA_SETTING, &["AWS Service Quotas; Compute Engine quotas"]),
     word: "unlimited",
     absent: true,
 };

@@ -2,8 +2,8 @@
 
 use serde_json::{Map, Value as Json, json};
 
-use super::context::{Lower, closed, properties, quoted};
-use super::pool::ReadPool;
+use super::context::{ReadContext, closed_object, properties, quoted};
+use super::pool::ParsedPool;
 use super::strategy::Chosen;
 use crate::base::Id;
 use crate::config::{Diagnostics, Item, Key, Problem, Table, Value, ValueKind, Values, code, nearest, resolved};
@@ -12,15 +12,19 @@ use crate::strategy::per_pool::{POOL_TOOLS, PoolStrategy, PoolTool, can_combine}
 use crate::world::ids::PoolId;
 
 /// A parsed `[node_pool.strategy]` table, before it inherits from `[strategy]`.
-pub(super) struct ReadStrategy {
+pub(super) struct ParsedPoolStrategy {
     tool: &'static PoolTool,
     values: Values,
 }
 
-impl ReadStrategy {
+impl ParsedPoolStrategy {
     /// The pool's settings. A pool with the cluster's tool inherits the settings that it omits.
     pub(super) fn values(&self, cluster: &Chosen) -> Values {
-        if self.tool.name() == cluster.name() { self.values.or(&cluster.values) } else { self.values.clone() }
+        if self.tool.name() == cluster.name() {
+            self.values.with_fallback(&cluster.values)
+        } else {
+            self.values.clone()
+        }
     }
 }
 
@@ -32,10 +36,10 @@ pub(super) struct PoolStrategies {
 }
 
 /// Reads a pool's `strategy` table, if it has one. `is_upgraded` is the pool's `upgrade` key.
-pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>, is_upgraded: bool) -> Option<ReadStrategy> {
+pub(super) fn read(lower: &mut ReadContext<'_>, item: &Item<'_>, is_upgraded: bool) -> Option<ParsedPoolStrategy> {
     let mut reader = item.table()?;
     let name = reader.optional("name");
-    let Some(tool) = tool(lower, item, &name) else {
+    let Some(tool) = select_tool(lower, item, &name) else {
         reader.abandon();
         return None;
     };
@@ -59,17 +63,18 @@ pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>, is_upgraded: bool) ->
             false => lower.page.line(&line),
         }
     }
-    Some(ReadStrategy { tool, values })
+    Some(ParsedPoolStrategy { tool, values })
 }
 
 /// Selects the pool's upgrade tool. Reports an error if it cannot be simulated with the cluster's strategy.
-fn tool(lower: &Lower<'_>, table: &Item<'_>, name: &Item<'_>) -> Option<&'static PoolTool> {
+fn select_tool(lower: &ReadContext<'_>, table: &Item<'_>, name: &Item<'_>) -> Option<&'static PoolTool> {
     // A missing or unknown name is reported with `[strategy]`.
     let strategy = lower.own.find_strategy(lower.strategy.as_deref()?).ok()?;
     let Some(cluster) = POOL_TOOLS.iter().find(|tool| std::ptr::eq(tool.strategy, strategy)) else {
         let message =
             format!("strategy `{}` cannot upgrade one node pool differently from the others", strategy.entry.name);
-        let help = format!("remove `{}`, or use one of these strategies: {}", table.path(), names(POOL_TOOLS.iter()));
+        let help =
+            format!("remove `{}`, or use one of these strategies: {}", table.path(), quoted_names(POOL_TOOLS.iter()));
         lower.problems.report(Problem::error(code::VALUE, message, table.place()).help(help));
         return None;
     };
@@ -81,7 +86,7 @@ fn tool(lower: &Lower<'_>, table: &Item<'_>, name: &Item<'_>) -> Option<&'static
     if let Some(tool) = accepted().find(|tool| tool.name() == given) {
         return Some(tool);
     }
-    let choices = format!("with `{}`, a node pool can use {}", cluster.name(), names(accepted()));
+    let choices = format!("with `{}`, a node pool can use {}", cluster.name(), quoted_names(accepted()));
     let problem = if lower.own.find_strategy(given).is_ok() {
         let message = format!(
             "a node pool upgraded by `{given}` cannot be simulated in a cluster upgraded by `{}`",
@@ -97,15 +102,15 @@ fn tool(lower: &Lower<'_>, table: &Item<'_>, name: &Item<'_>) -> Option<&'static
     None
 }
 
-fn names<'t>(tools: impl Iterator<Item = &'t PoolTool>) -> String {
+fn quoted_names<'t>(tools: impl Iterator<Item = &'t PoolTool>) -> String {
     tools.map(|tool| format!("`{}`", tool.name())).collect::<Vec<_>>().join(", ")
 }
 
 impl PoolStrategies {
     /// Collects the pools' own strategies. `None` if no pool has a `strategy` table.
-    pub(super) fn of(pools: &[ReadPool], strategy: &Chosen) -> Option<PoolStrategies> {
+    pub(super) fn of(pools: &[ParsedPool], strategy: &Chosen) -> Option<PoolStrategies> {
         let cluster = PoolTool::find(strategy.name())?;
-        let own = |(index, pool): (usize, &ReadPool)| {
+        let own = |(index, pool): (usize, &ParsedPool)| {
             let own = pool.strategy.as_ref()?;
             Some(PoolStrategy { pool: PoolId::from_index(index), tool: own.tool, values: own.values(strategy) })
         };
@@ -115,7 +120,8 @@ impl PoolStrategies {
 
     /// The actor that upgrades all pools. `None` if `strategy` has replaced the one that the pools were read for.
     pub(super) fn actor(&self, strategy: &Chosen) -> Option<Box<dyn Actor>> {
-        std::ptr::eq(self.cluster.strategy, strategy.entry).then(|| self.cluster.actor(&strategy.values, &self.pools))
+        std::ptr::eq(self.cluster.strategy, strategy.entry)
+            .then(|| self.cluster.build_actor(&strategy.values, &self.pools))
     }
 }
 
@@ -127,14 +133,14 @@ pub(super) fn replace(root: &mut Table, old: Option<&str>, new: &str, problems: 
     for pool in pools.iter_mut().filter(|_| old != Some(new)) {
         let ValueKind::Table(pool) = &mut pool.kind else { continue };
         pool.entries.retain_mut(|(key, value)| match &mut value.kind {
-            ValueKind::Table(table) if key.name == "strategy" => adapt(table, old, new, problems),
+            ValueKind::Table(table) if key.name == "strategy" => adapt_pool_table(table, old, new, problems),
             _ => true,
         });
     }
 }
 
 /// Drops the keys of a pool's `strategy` table that do not work with strategy `new`. Returns whether any remain.
-fn adapt(table: &mut Table, old: Option<&str>, new: &str, problems: &Diagnostics) -> bool {
+fn adapt_pool_table(table: &mut Table, old: Option<&str>, new: &str, problems: &Diagnostics) -> bool {
     let own = table.entries.iter().find_map(|(key, value)| match &value.kind {
         ValueKind::String(name) if key.name == "name" && Some(name.as_str()) != old => Some(name.clone()),
         _ => None,
@@ -167,7 +173,7 @@ pub(super) fn schema() -> Json {
         for (key, mut schema) in
             properties(tool.strategy.entry).into_iter().filter(|(key, _)| tool.keys.contains(&key.as_str()))
         {
-            let tools = names(POOL_TOOLS.iter().filter(|tool| tool.keys.contains(&key.as_str())));
+            let tools = quoted_names(POOL_TOOLS.iter().filter(|tool| tool.keys.contains(&key.as_str())));
             if let Some(fields) = schema.as_object_mut() {
                 fields.remove("default");
                 let setting = tool.strategy.entry.settings.iter().find(|setting| setting.key == key);
@@ -182,7 +188,7 @@ pub(super) fn schema() -> Json {
     let tools: Vec<&str> = POOL_TOOLS.iter().map(PoolTool::name).collect();
     let about = "The tool that upgrades this node pool. Defaults to strategy.name.";
     all.insert("name".to_owned(), json!({ "type": "string", "enum": tools, "description": about }));
-    let mut schema = closed(Json::Object(all), &[]);
+    let mut schema = closed_object(Json::Object(all), &[]);
     schema["description"] = json!("The node pool's own upgrade tool or rolling settings, which override [strategy].");
     schema
 }

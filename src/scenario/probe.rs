@@ -1,8 +1,8 @@
 //! `[[probe]]`: synthetic probes, which measure the availability of etcd and the API server.
 
-use super::context::{Lower, quoted};
+use super::context::{ReadContext, quoted};
 use super::record::{dist, estimate, period, span, table};
-use super::section::{Fields, Optional, Section};
+use super::section::{Fields, OptionalSetting, Section};
 use crate::base::IdVec;
 use crate::config::{Item, Problem, Reader, Setting, code};
 use crate::fault::{Aim, Target};
@@ -16,26 +16,26 @@ pub(super) static PROBE_CLIENT: Section = Section {
         "A synthetic probe: a client that sends requests to etcd or the API server and records the results. It adds \
          simulation events and control-plane load.",
         &PROBE_CLIENT_SETTINGS,
-        &[OURS],
+        &[ARBITRARY_DEFAULT],
     ),
     optionals: &[&IN_FLIGHT_MAX, &UNTIL],
 };
-const OURS: &str =
+const ARBITRARY_DEFAULT: &str =
     "rollproof's choice: this default is arbitrary, because no real tool defines one for a synthetic probe";
 static PROBE_CLIENT_SETTINGS: [Setting; 5] = [
-    period("interval", "\"50ms\"", "How long the synthetic probe sleeps between requests.", OURS),
+    period("interval", "\"50ms\"", "How long the synthetic probe sleeps between requests.", ARBITRARY_DEFAULT),
     dist(
         "overhead",
         "\"0s\"",
         "Extra time that the synthetic probe needs to start each request, in addition to `interval`, as in a shell \
          loop.",
-        OURS,
+        ARBITRARY_DEFAULT,
     ),
     dist(
         "reaction",
         "\"0s\"",
         "Delay between a response's arrival and the moment the synthetic probe records it.",
-        OURS,
+        ARBITRARY_DEFAULT,
     ),
     period(
         "timeout",
@@ -43,10 +43,10 @@ static PROBE_CLIENT_SETTINGS: [Setting; 5] = [
         "Time after which an unanswered synthetic probe request counts as failed.",
         estimate!("a synthetic probe's timeout is longer than etcd's own 7 s request timeout"),
     ),
-    span("from", "\"0s\"", "Time at which the synthetic probe starts, from the start of the run.", OURS),
+    span("from", "\"0s\"", "Time at which the synthetic probe starts, from the start of the run.", ARBITRARY_DEFAULT),
 ];
-static IN_FLIGHT_MAX: Optional = Optional {
-    entry: table("in-flight-max", Optional::ABOUT, &IN_FLIGHT_MAX_SETTING, &[OURS]),
+static IN_FLIGHT_MAX: OptionalSetting = OptionalSetting {
+    entry: table("in-flight-max", OptionalSetting::ABOUT, &IN_FLIGHT_MAX_SETTING, &[ARBITRARY_DEFAULT]),
     word: "none",
     absent: true,
 };
@@ -55,15 +55,18 @@ static IN_FLIGHT_MAX_SETTING: [Setting; 1] = [super::record::count(
     (1, 1_000_000),
     "100",
     "Maximum number of in-flight requests. At this limit, the synthetic probe waits for one to finish.",
-    OURS,
+    ARBITRARY_DEFAULT,
 )];
-static UNTIL: Optional =
-    Optional { entry: table("until", Optional::ABOUT, &UNTIL_SETTING, &[OURS]), word: "end", absent: true };
+static UNTIL: OptionalSetting = OptionalSetting {
+    entry: table("until", OptionalSetting::ABOUT, &UNTIL_SETTING, &[ARBITRARY_DEFAULT]),
+    word: "end",
+    absent: true,
+};
 static UNTIL_SETTING: [Setting; 1] = [span(
     "until",
     "\"1h\"",
     "Time at which the synthetic probe stops, from the start of the run. `end` means the end of the run.",
-    OURS,
+    ARBITRARY_DEFAULT,
 )];
 
 /// The values of a synthetic probe's `kind`.
@@ -74,16 +77,16 @@ pub(super) const EACH_MEMBER: &str = "each-member";
 pub(super) const LOAD_BALANCER: &str = "load-balancer";
 
 /// Reads all `[[probe]]` tables.
-pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>, spec: &Spec) -> IdVec<ProbeId, PlaneProbeSpec> {
+pub(super) fn read(lower: &mut ReadContext<'_>, item: &Item<'_>, spec: &Spec) -> IdVec<ProbeId, PlaneProbeSpec> {
     let mut probes: Vec<PlaneProbeSpec> = Vec::new();
     for reader in item.tables() {
-        probes.extend(one(lower, reader, spec, &probes));
+        probes.extend(read_probe(lower, reader, spec, &probes));
     }
     probes.into_iter().collect()
 }
 
-fn one(
-    lower: &mut Lower<'_>,
+fn read_probe(
+    lower: &mut ReadContext<'_>,
     mut reader: Reader<'_>,
     spec: &Spec,
     before: &[PlaneProbeSpec],
@@ -98,7 +101,7 @@ fn one(
         lower.problems.report(Problem::error(code::DUPLICATE, message, name_item.place()));
     }
     let kind = kind_item.choice(&KINDS)?;
-    let target = target(lower, &target_item, kind, spec)?;
+    let target = read_target(lower, &target_item, kind, spec)?;
     lower.page.header("[[probe]]");
     lower.page.line(&format!("name = {}", quoted(&name)));
     let known = KINDS.iter().find(|(_, other)| *other == kind).map_or("", |(name, _)| *name);
@@ -119,7 +122,7 @@ fn one(
     })
 }
 
-fn target(lower: &Lower<'_>, item: &Item<'_>, kind: ProbeKind, spec: &Spec) -> Option<ProbeTarget> {
+fn read_target(lower: &ReadContext<'_>, item: &Item<'_>, kind: ProbeKind, spec: &Spec) -> Option<ProbeTarget> {
     match (item.string()?, kind) {
         (EACH_MEMBER, _) => Some(ProbeTarget::EachMember),
         (LOAD_BALANCER, ProbeKind::ApiWrite) => Some(ProbeTarget::LoadBalancer),
@@ -150,7 +153,7 @@ mod tests {
     use crate::world::ids::{MasterId, ProbeId};
     use crate::world::spec::{ProbeKind, ProbeTarget};
 
-    fn with(probe: &str) -> Result<Scenario, String> {
+    fn parse_with_probes(probe: &str) -> Result<Scenario, String> {
         let text = format!(
             "schema = 1\ncluster.version = {{ from = \"1.20.2\", to = \"1.20.15\" }}\nstrategy.name = \"kops-1.15\"\n{probe}"
         );
@@ -158,11 +161,11 @@ mod tests {
     }
 
     #[test]
-    fn a_probe_reads_back_from_the_resolved_scenario_as_it_was_written() {
+    fn synthetic_probe_round_trips_through_the_resolved_scenario() {
         let text = "[[probe]]\nname = \"puts\"\nkind = \"etcd-put\"\ntarget = \"each-member\"\ninterval = \"20ms\"\n\
                     [[probe]]\nname = \"writes\"\nkind = \"api-write\"\ntarget = \"master-2\"\nin_flight_max = 7\n\
                     until = \"9s\"\n";
-        let scenario = with(text).expect("it is sound");
+        let scenario = parse_with_probes(text).expect("it is sound");
         let probes = &scenario.spec.probes;
         assert_eq!(probes.len(), 2);
         let (puts, writes) = (&probes[ProbeId(0)], &probes[ProbeId(1)]);
@@ -175,14 +178,14 @@ mod tests {
     }
 
     #[test]
-    fn etcd_behind_a_load_balancer_and_masters_that_are_not_there_are_refused() {
+    fn invalid_synthetic_probe_targets_are_rejected() {
         for (kind, target, says) in [
             ("etcd-put", "load-balancer", "no load balancer"),
             ("api-write", "master-9", "not a valid target for a synthetic probe"),
             ("api-write", "workers-1", "not a valid target for a synthetic probe"),
         ] {
             let text = format!("[[probe]]\nname = \"p\"\nkind = \"{kind}\"\ntarget = \"{target}\"\n");
-            let refused = with(&text).expect_err("it is wrong");
+            let refused = parse_with_probes(&text).expect_err("it is wrong");
             assert!(refused.contains(says), "{refused}");
         }
     }

@@ -75,10 +75,10 @@ pub(super) const fn count(
 }
 
 /// A unitless pod request below this many millicores or MiB gets a warning, because it probably means cores or GiB.
-pub(super) const POD_RARE: u64 = 10;
+pub(super) const POD_WARN_BELOW: u64 = 10;
 
 /// A unitless node capacity below this many millicores or MiB gets a warning, because it probably means cores or GiB.
-pub(super) const MACHINE_RARE: u64 = 100;
+pub(super) const NODE_WARN_BELOW: u64 = 100;
 
 /// Defines a CPU or memory setting. A number without a unit that is below `rare` gets a warning.
 pub(super) const fn resource(

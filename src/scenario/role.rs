@@ -2,45 +2,45 @@
 
 use serde_json::{Value as Json, json};
 
-use super::context::Lower;
-use super::{Role, Scenario};
+use super::context::ReadContext;
+use super::{Scenario, WorkloadRole};
 use crate::config::Reader;
 use crate::world::ids::AppId;
 use crate::world::spec::{RolloutKind, Spec};
 
 /// Reads `role` from a workload's table.
-pub(super) fn read(lower: &mut Lower<'_>, reader: &mut Reader<'_>) -> Option<Role> {
+pub(super) fn read(lower: &mut ReadContext<'_>, reader: &mut Reader<'_>) -> Option<WorkloadRole> {
     let item = reader.optional("role");
-    lower.page.given("role", &item);
-    item.choice(&Role::choices())
+    lower.page.line_if_set("role", &item);
+    item.choice(&WorkloadRole::choices())
 }
 
 impl Scenario {
     /// The role that the scenario gives a workload, or else the one that its settings imply.
-    pub(crate) fn role(&self, app: AppId) -> Role {
-        self.roles.get(app).copied().flatten().unwrap_or_else(|| inferred(&self.spec, app))
+    pub(crate) fn role(&self, app: AppId) -> WorkloadRole {
+        self.roles.get(app).copied().flatten().unwrap_or_else(|| infer_role(&self.spec, app))
     }
 }
 
-fn inferred(spec: &Spec, id: AppId) -> Role {
+fn infer_role(spec: &Spec, id: AppId) -> WorkloadRole {
     let app = &spec.apps[id];
     if app.volume.is_some() || app.is_stateful() && app.replicas == 1 {
-        Role::DataStore
+        WorkloadRole::DataStore
     } else if app.rollout.kind == RolloutKind::Recreate && app.replicas == 1 {
-        Role::Singleton
+        WorkloadRole::Singleton
     } else if spec.webhooks.iter().any(|webhook| webhook.app == id) {
-        Role::Webhook
+        WorkloadRole::Webhook
     } else if app.is_daemon() {
-        Role::AddOn
+        WorkloadRole::AddOn
     } else {
-        Role::Stateless
+        WorkloadRole::Stateless
     }
 }
 
 /// The JSON Schema of `app.NAME.role`.
 pub(super) fn schema() -> Json {
     json!({
-        "enum": Role::choices().map(|(name, _)| name),
+        "enum": WorkloadRole::choices().map(|(name, _)| name),
         "description": "What the workload is for. It does not affect the simulation, but advice never adds replicas to \
             a data-store, quorum-member or singleton. If omitted, a workload with a volume or a one-pod StatefulSet is \
             a data-store, one pod with the Recreate strategy is a singleton, a webhook's backend is a webhook, a \
@@ -65,14 +65,14 @@ mod tests {
     #[test]
     fn the_role_follows_from_the_settings_unless_it_is_given() {
         for (keys, role) in [
-            ("replicas = 1", Role::Stateless),
-            ("volume = {}", Role::DataStore),
-            ("kind = \"StatefulSet\"", Role::DataStore),
-            ("rollout.type = \"Recreate\"", Role::Singleton),
-            ("kind = \"DaemonSet\"", Role::AddOn),
-            ("[[webhook]]\nname = \"policy\"\napp = \"web\"\nrules = [\"CREATE pods\"]", Role::Webhook),
-            ("volume = {}\nrole = \"quorum-member\"", Role::QuorumMember),
-            ("kind = \"StatefulSet\"\nrole = \"stateless\"", Role::Stateless),
+            ("replicas = 1", WorkloadRole::Stateless),
+            ("volume = {}", WorkloadRole::DataStore),
+            ("kind = \"StatefulSet\"", WorkloadRole::DataStore),
+            ("rollout.type = \"Recreate\"", WorkloadRole::Singleton),
+            ("kind = \"DaemonSet\"", WorkloadRole::AddOn),
+            ("[[webhook]]\nname = \"policy\"\napp = \"web\"\nrules = [\"CREATE pods\"]", WorkloadRole::Webhook),
+            ("volume = {}\nrole = \"quorum-member\"", WorkloadRole::QuorumMember),
+            ("kind = \"StatefulSet\"\nrole = \"stateless\"", WorkloadRole::Stateless),
         ] {
             let plan = scenario(keys);
             let again = parse("resolved.toml", resolved(&plan), &[], None).unwrap();

@@ -1,8 +1,8 @@
 //! `[[rollout]]`: new workload versions deployed by a delivery tool, such as Argo Rollouts or Flagger.
 
-use super::app::ReadApp;
-use super::context::{Lower, quoted};
-use super::section::reference;
+use super::app::ParsedApp;
+use super::context::{ReadContext, quoted};
+use super::section::resolve_name;
 use crate::base::{Id, Time};
 use crate::config::{Item, Problem, Reader, code, resolved};
 use crate::strategy::delivery::{Asked, CATALOG, Rollout, find};
@@ -10,20 +10,25 @@ use crate::world::ids::AppId;
 use crate::world::spec::Keeper;
 
 /// Reads all `[[rollout]]` tables, and marks the workloads whose ReplicaSets the delivery tool manages.
-pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>, apps: &mut [ReadApp<'_>]) -> Vec<Rollout> {
+pub(super) fn read(lower: &mut ReadContext<'_>, item: &Item<'_>, apps: &mut [ParsedApp<'_>]) -> Vec<Rollout> {
     let mut rollouts: Vec<Rollout> = Vec::new();
     for reader in item.tables() {
-        let Some(rollout) = one(lower, reader, apps, &rollouts) else { continue };
+        let Some(rollout) = read_rollout(lower, reader, apps, &rollouts) else { continue };
         apps[rollout.asked.app.index()].spec.delivered = rollout.entry.owns_sets;
         rollouts.push(rollout);
     }
     rollouts
 }
 
-fn one(lower: &mut Lower<'_>, mut reader: Reader<'_>, apps: &[ReadApp<'_>], before: &[Rollout]) -> Option<Rollout> {
+fn read_rollout(
+    lower: &mut ReadContext<'_>,
+    mut reader: Reader<'_>,
+    apps: &[ParsedApp<'_>],
+    before: &[Rollout],
+) -> Option<Rollout> {
     let (app_item, tool_item, at) = (reader.required("app"), reader.required("tool"), reader.required("at"));
     let tool = tool_item.string();
-    let Some(entry) = tool.and_then(|name| known(lower, &tool_item, name)) else {
+    let Some(entry) = tool.and_then(|name| lookup_tool(lower, &tool_item, name)) else {
         // The other keys cannot be validated without a known tool.
         reader.abandon();
         return None;
@@ -35,7 +40,7 @@ fn one(lower: &mut Lower<'_>, mut reader: Reader<'_>, apps: &[ReadApp<'_>], befo
     }
     let (name, at) = (app_item.string()?, at.span()?);
     let known = apps.iter().map(|app| app.spec.name.as_str());
-    let index = reference(lower.problems, &app_item, name, "workload", known)?;
+    let index = resolve_name(lower.problems, &app_item, name, "workload", known)?;
     let app = AppId::from_index(index);
     if before.iter().any(|rollout| rollout.asked.app == app) {
         let message = format!("workload `{name}` has two rollouts; only one `[[rollout]]` per workload is supported");
@@ -62,7 +67,11 @@ fn one(lower: &mut Lower<'_>, mut reader: Reader<'_>, apps: &[ReadApp<'_>], befo
     Some(Rollout { asked: Asked { app, name: name.to_owned(), at: Time::ZERO + at }, entry, values })
 }
 
-fn known(lower: &Lower<'_>, item: &Item<'_>, name: &str) -> Option<&'static crate::strategy::delivery::DeliveryEntry> {
+fn lookup_tool(
+    lower: &ReadContext<'_>,
+    item: &Item<'_>,
+    name: &str,
+) -> Option<&'static crate::strategy::delivery::DeliveryEntry> {
     find(name)
         .map_err(|nearest| {
             let help = match nearest {
@@ -83,7 +92,7 @@ mod tests {
     use crate::base::{Span, Time};
     use crate::scenario::{Scenario, parse, resolved};
 
-    fn with(rollout: &str) -> Result<Scenario, String> {
+    fn parse_with_rollout(rollout: &str) -> Result<Scenario, String> {
         let text = format!(
             "schema = 1\ncluster.version = {{ from = \"1.30.2\", to = \"1.30.2\" }}\nstrategy.name = \"none\"\n\
              [[node_pool]]\nname = \"workers\"\ncount = 3\n[app.web]\nreplicas = 4\n{rollout}"
@@ -92,9 +101,9 @@ mod tests {
     }
 
     #[test]
-    fn a_rollout_reads_back_from_the_resolved_scenario_as_it_was_written() {
+    fn rollout_round_trips_through_the_resolved_scenario() {
         let text = "[[rollout]]\napp = \"web\"\ntool = \"argo-canary\"\nat = \"2m\"\nsteps = \"weight 50, pause 1m\"\n";
-        let scenario = with(text).expect("it is sound");
+        let scenario = parse_with_rollout(text).expect("it is sound");
         let rollout = &scenario.rollouts[0];
         assert_eq!((rollout.asked.at, rollout.entry.entry.name), (Time::ZERO + Span::mins(2), "argo-canary"));
         assert!(scenario.spec.apps.iter().all(|app| app.delivered));
@@ -104,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rollout_that_cannot_be_is_refused_with_its_reason() {
+    fn invalid_rollout_is_rejected_with_the_reason() {
         let of = |more: &str| format!("[[rollout]]\napp = \"web\"\nat = \"2m\"\n{more}\n");
         for (text, says) in [
             (of("tool = \"flager\""), "did you mean `flagger`?"),
@@ -113,7 +122,7 @@ mod tests {
             (of("tool = \"flagger\"").replace("web", "wob"), "there is no workload `wob`"),
             (of("tool = \"flagger\"").repeat(2), "two rollouts"),
         ] {
-            let refused = with(&text).expect_err("it is wrong");
+            let refused = parse_with_rollout(&text).expect_err("it is wrong");
             assert!(refused.contains(says), "{refused}");
         }
     }

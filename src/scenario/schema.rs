@@ -2,19 +2,19 @@
 
 use serde_json::{Map, Value as Json, json};
 
-use super::app_records::{APP, BUDGET, FLAW, HPA, PROBE, ROUTERS, SIDECAR, VOLUME};
+use super::app_records::{APP, FLAW, HPA, PDB, PROBE, ROUTERS, SIDECAR, VOLUME};
 use super::balancer_records::API_BALANCERS;
-use super::context::{SCHEMA, VERSION, closed, properties};
+use super::context::{SCHEMA, VERSION_PATTERN, closed_object, properties};
 use super::layout::schema as layout;
 use super::objective::{FAULTS_MAX, LIMITS, OBJECTIVE, WITHOUT_FAULTS};
 use super::plane_records::{API_SERVER, CONTROL_PLANE, CONTROLLERS, ETCD_SECTION, TIMINGS};
-use super::pool::{PRICE, PRICE_MAX};
+use super::pool::{PRICE_KEY, PRICE_MAX};
 use super::pool_records::{CLOUD, MACHINES, NODE_GROUPS, POOL};
 use super::probe::{EACH_MEMBER, KINDS, LOAD_BALANCER, PROBE_CLIENT};
 use super::rollout_records::{DAEMON_ROLLOUT, ROLLOUT, STATEFUL_ROLLOUT};
 use super::section::{Presets, Section};
 use super::service_balancer_records::SERVICE_BALANCERS;
-use super::traffic_records::{GROUP, WAVE};
+use super::traffic_records::{CLIENT_GROUP, WAVE};
 use super::webhook::WEBHOOK;
 use crate::fault::{Aim, CATALOG as FAULTS};
 use crate::strategy::CATALOG as STRATEGIES;
@@ -37,28 +37,28 @@ pub fn schema() -> Json {
             "default": false,
             "description": "Whether to exit 3 when the upgrade passes only if an assumed value is right (--strict).",
         },
-        "cluster": cluster(),
-        "node_pool": { "type": "array", "items": pool() },
-        "app": { "type": "object", "propertyNames": { "pattern": LABEL }, "additionalProperties": app() },
-        "budget": { "type": "array", "items": budget() },
+        "cluster": cluster_schema(),
+        "node_pool": { "type": "array", "items": pool_schema() },
+        "app": { "type": "object", "propertyNames": { "pattern": LABEL }, "additionalProperties": app_schema() },
+        "budget": { "type": "array", "items": pdb_table_schema() },
         "resource_quota": layout::quotas(),
-        "strategy": strategy(),
-        "rollout": { "type": "array", "items": rollout() },
-        "webhook": { "type": "array", "items": webhook() },
-        "actor": { "type": "array", "items": beside() },
-        "fault": { "type": "array", "items": fault() },
-        "probe": { "type": "array", "items": probe() },
-        "objective": objective(),
+        "strategy": strategy_schema(),
+        "rollout": { "type": "array", "items": rollout_schema() },
+        "webhook": { "type": "array", "items": webhook_schema() },
+        "actor": { "type": "array", "items": actor_schema() },
+        "fault": { "type": "array", "items": fault_schema() },
+        "probe": { "type": "array", "items": probe_schema() },
+        "objective": objective_schema(),
         "limits": section(&LIMITS, &[], &[]),
         "variant": super::variant::schema(),
     });
-    let mut root = closed(properties, &["schema", "cluster", "strategy"]);
-    set(&mut root, "$schema", json!("http://json-schema.org/draft-07/schema#"));
-    set(&mut root, "title", json!("rollproof scenario"));
+    let mut root = closed_object(properties, &["schema", "cluster", "strategy"]);
+    set_keyword(&mut root, "$schema", json!("http://json-schema.org/draft-07/schema#"));
+    set_keyword(&mut root, "title", json!("rollproof scenario"));
     root
 }
 
-fn set(schema: &mut Json, key: &str, value: Json) {
+fn set_keyword(schema: &mut Json, key: &str, value: Json) {
     if let Some(fields) = schema.as_object_mut() {
         fields.insert(key.to_owned(), value);
     }
@@ -88,8 +88,8 @@ fn section(section: &Section, more: &[(&str, Json)], required: &[&str]) -> Json 
         }
     }
     all.extend(more.iter().map(|(key, schema)| ((*key).to_owned(), schema.clone())));
-    let mut schema = closed(Json::Object(all), required);
-    set(&mut schema, "description", json!(section.entry.about));
+    let mut schema = closed_object(Json::Object(all), required);
+    set_keyword(&mut schema, "description", json!(section.entry.about));
     schema
 }
 
@@ -105,32 +105,32 @@ fn presets(presets: &Presets, others: &[&str]) -> Json {
             schema.remove("default");
         }
     }
-    set(&mut table, "description", json!(presets.about));
-    set(&mut table, "default", json!(others.iter().find(|word| **word == "none").unwrap_or(&names[0])));
-    or_word(&[&names, others].concat(), table)
+    set_keyword(&mut table, "description", json!(presets.about));
+    set_keyword(&mut table, "default", json!(others.iter().find(|word| **word == "none").unwrap_or(&names[0])));
+    keyword_or_table(&[&names, others].concat(), table)
 }
 
 /// A schema that accepts one of `words` or a table. It branches on the value's type so that an editor can name the
 /// wrong key; with plain alternatives, it could only report that neither matches.
-fn or_word(words: &[&str], mut table: Json) -> Json {
+fn keyword_or_table(words: &[&str], mut table: Json) -> Json {
     let keys = table.as_object_mut().and_then(|table| table.remove("oneOf"));
-    set(&mut table, "type", json!(["string", "object"]));
+    set_keyword(&mut table, "type", json!(["string", "object"]));
     // Editors take their completions from `anyOf`. The empty schema lets a table pass.
-    set(&mut table, "anyOf", json!([{ "enum": words }, {}]));
-    set(&mut table, "if", json!({ "type": "string" }));
-    set(&mut table, "then", json!({ "enum": words }));
+    set_keyword(&mut table, "anyOf", json!([{ "enum": words }, {}]));
+    set_keyword(&mut table, "if", json!({ "type": "string" }));
+    set_keyword(&mut table, "then", json!({ "enum": words }));
     if let Some(keys) = keys {
-        set(&mut table, "else", json!({ "oneOf": keys }));
+        set_keyword(&mut table, "else", json!({ "oneOf": keys }));
     }
     table
 }
 
 /// The JSON Schema of a version such as `1.33`, `v1.33.4` or `1.33.5-eks-113cf36`.
-fn version() -> Json {
-    json!({ "type": "string", "pattern": VERSION })
+fn version_schema() -> Json {
+    json!({ "type": "string", "pattern": VERSION_PATTERN })
 }
 
-fn span() -> Json {
+fn duration_schema() -> Json {
     let fields = properties(PROBE.entry);
     fields
         .get("initial_delay")
@@ -139,12 +139,13 @@ fn span() -> Json {
 }
 
 fn or_none(table: Json) -> Json {
-    or_word(&["none"], table)
+    keyword_or_table(&["none"], table)
 }
 
-fn cluster() -> Json {
-    let versions = |required: &[&str]| closed(json!({ "from": version(), "to": version() }), required);
-    let mut plane = layout::group();
+fn cluster_schema() -> Json {
+    let versions =
+        |required: &[&str]| closed_object(json!({ "from": version_schema(), "to": version_schema() }), required);
+    let mut plane = layout::group_properties();
     plane.extend([
         ("load_balancer", presets(&API_BALANCERS, &[])),
         (super::cloud::KEY, super::managed::schema()),
@@ -163,23 +164,23 @@ fn cluster() -> Json {
         "timings": section(&TIMINGS, &[], &[]),
         "cloud": section(&CLOUD, &[], &[]),
     });
-    closed(properties, &["version"])
+    closed_object(properties, &["version"])
 }
 
-fn name() -> Json {
+fn name_schema() -> Json {
     json!({ "type": "string", "pattern": LABEL })
 }
 
-fn pool() -> Json {
-    let mut more = layout::group();
-    more.extend([("name", name()), ("machine", presets(&MACHINES, &[])), ("group", presets(&NODE_GROUPS, &[]))]);
+fn pool_schema() -> Json {
+    let mut more = layout::group_properties();
+    more.extend([("name", name_schema()), ("machine", presets(&MACHINES, &[])), ("group", presets(&NODE_GROUPS, &[]))]);
     more.push(("strategy", super::pool_strategy::schema()));
     let about = "Price of one of the pool's nodes for one hour, in any currency. It gives the cost of extra nodes.";
-    more.push((PRICE, json!({ "type": "number", "minimum": 0, "maximum": PRICE_MAX, "description": about })));
+    more.push((PRICE_KEY, json!({ "type": "number", "minimum": 0, "maximum": PRICE_MAX, "description": about })));
     section(&POOL, &more, &["name"])
 }
 
-fn bound() -> Json {
+fn int_or_percent_schema() -> Json {
     properties(ROLLOUT.entry).remove("max_surge").map_or(Json::Null, |mut bound| {
         for key in ["description", "default"] {
             if let Some(fields) = bound.as_object_mut() {
@@ -190,26 +191,28 @@ fn bound() -> Json {
     })
 }
 
-fn demand(more: &[(&str, Json)], required: &[&str]) -> Json {
-    let bounds = [("min_available", bound()), ("max_unavailable", bound())];
-    let mut schema = section(&BUDGET, &[&bounds[..], more].concat(), required);
-    set(&mut schema, "oneOf", json!([{ "required": ["min_available"] }, { "required": ["max_unavailable"] }]));
+fn pdb_schema(more: &[(&str, Json)], required: &[&str]) -> Json {
+    let bounds = [("min_available", int_or_percent_schema()), ("max_unavailable", int_or_percent_schema())];
+    let mut schema = section(&PDB, &[&bounds[..], more].concat(), required);
+    set_keyword(&mut schema, "oneOf", json!([{ "required": ["min_available"] }, { "required": ["max_unavailable"] }]));
     schema
 }
 
-fn budget() -> Json {
+fn pdb_table_schema() -> Json {
     let apps = json!({ "type": "array", "items": { "type": "string" }, "minItems": 1 });
-    demand(&[("name", name()), ("apps", apps)], &["name", "apps"])
+    pdb_schema(&[("name", name_schema()), ("apps", apps)], &["name", "apps"])
 }
 
-fn app() -> Json {
+fn app_schema() -> Json {
     let probe = || or_none(section(&PROBE, &[], &[]));
     let mut rollouts =
         [&ROLLOUT, &STATEFUL_ROLLOUT, &DAEMON_ROLLOUT].map(|rollout| section(rollout, &[], &[])).to_vec();
     rollouts.push(json!({}));
-    let groups = json!({ "type": "object", "propertyNames": { "pattern": LABEL }, "additionalProperties": group() });
+    let groups = json!({
+        "type": "object", "propertyNames": { "pattern": LABEL }, "additionalProperties": client_group_schema()
+    });
     let removed: Vec<&str> = crate::world::behaviour::removed_apis::REMOVED_APIS.iter().map(|api| api.name).collect();
-    let mut more = layout::app();
+    let mut more = layout::app_properties();
     more.extend([
         ("role", super::role::schema()),
         ("object", super::objects::schema()),
@@ -222,7 +225,7 @@ fn app() -> Json {
         ("flaw", section(&FLAW, &[], &[])),
         ("router", presets(&ROUTERS, &["none"])),
         ("volume", or_none(section(&VOLUME, &[], &[]))),
-        ("pdb", or_none(demand(&[], &[]))),
+        ("pdb", or_none(pdb_schema(&[], &[]))),
         ("hpa", or_none(section(&HPA, &[], &[]))),
         ("load_balancer", presets(&SERVICE_BALANCERS, &[])),
         ("traffic", groups),
@@ -230,24 +233,24 @@ fn app() -> Json {
     ]);
     let mut schema = section(&APP, &more, &[]);
     for (keyword, decided) in rollout_by_kind() {
-        set(&mut schema, &keyword, decided);
+        set_keyword(&mut schema, &keyword, decided);
     }
     schema
 }
 
-/// Selects the schema of `rollout` by the workload's `kind`, which defaults to Deployment; see [`by_name`].
+/// Selects the schema of `rollout` by the workload's `kind`, which defaults to Deployment; see [`tagged_union`].
 fn rollout_by_kind() -> Map<String, Json> {
     let held = |at: usize| {
         let place = format!("#/properties/app/additionalProperties/properties/rollout/anyOf/{at}");
         json!({ "properties": { "rollout": { "$ref": place } } })
     };
-    let daemon = where_named("kind", &json!("DaemonSet"), held(2), held(0));
-    where_named("kind", &json!("StatefulSet"), held(1), Json::Object(daemon))
+    let daemon = if_key_equals("kind", &json!("DaemonSet"), held(2), held(0));
+    if_key_equals("kind", &json!("StatefulSet"), held(1), Json::Object(daemon))
 }
 
-fn group() -> Json {
+fn client_group_schema() -> Json {
     let rate = json!({ "type": "number", "minimum": 0 });
-    let step = closed(json!({ "at": span(), "rps": rate }), &["at", "rps"]);
+    let step = closed_object(json!({ "at": duration_schema(), "rps": rate }), &["at", "rps"]);
     let from = json!({
         "type": "string",
         "pattern": "^(outside|(pool|app):[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)$",
@@ -260,7 +263,7 @@ fn group() -> Json {
         "description": "The workload that requests pass through first, such as an ingress controller or a frontend.",
     });
     section(
-        &GROUP,
+        &CLIENT_GROUP,
         &[("from", from), ("via", via), ("steps", steps), ("wave", or_none(section(&WAVE, &[], &[])))],
         &["from"],
     )
@@ -272,13 +275,13 @@ fn group() -> Json {
 /// Validation branches on that value, so that an editor can name the wrong key instead of reporting that no alternative
 /// matches. `anyOf` still lists the alternatives, plus one that matches anything, because editors use it for
 /// completion.
-fn by_name(key: &str, place: &str, all: impl Iterator<Item = Json>) -> Json {
+fn tagged_union(key: &str, place: &str, all: impl Iterator<Item = Json>) -> Json {
     let name = |schema: &Json| schema["properties"][key]["const"].clone();
     let mut all: Vec<Json> = all.collect();
     let names: Vec<Json> = all.iter().map(name).collect();
     let mut schema = json!({});
     for (at, name) in names.iter().enumerate().rev() {
-        schema = Json::Object(where_named(key, name, json!({ "$ref": format!("{place}/anyOf/{at}") }), schema));
+        schema = Json::Object(if_key_equals(key, name, json!({ "$ref": format!("{place}/anyOf/{at}") }), schema));
     }
     all.push(json!({}));
     for (keyword, value) in [
@@ -287,13 +290,13 @@ fn by_name(key: &str, place: &str, all: impl Iterator<Item = Json>) -> Json {
         ("properties", json!({ key: { "enum": names } })),
         ("anyOf", Json::Array(all)),
     ] {
-        set(&mut schema, keyword, value);
+        set_keyword(&mut schema, keyword, value);
     }
     schema
 }
 
 /// Builds `if`/`then`/`else` keywords that branch on whether `key` equals `name`.
-fn where_named(key: &str, name: &Json, then: Json, otherwise: Json) -> Map<String, Json> {
+fn if_key_equals(key: &str, name: &Json, then: Json, otherwise: Json) -> Map<String, Json> {
     let chosen = json!({ "properties": { key: { "const": name } }, "required": [key] });
     [("if", chosen), ("then", then), ("else", otherwise)]
         .map(|(keyword, schema)| (keyword.to_owned(), schema))
@@ -302,7 +305,7 @@ fn where_named(key: &str, name: &Json, then: Json, otherwise: Json) -> Map<Strin
 }
 
 /// The JSON Schema of `[strategy]`, with one alternative per strategy.
-fn strategy() -> Json {
+fn strategy_schema() -> Json {
     let all = STRATEGIES.iter().map(|strategy| {
         let mut all = properties(strategy.entry);
         all.insert("name".to_owned(), json!({ "const": strategy.entry.name }));
@@ -319,14 +322,14 @@ fn strategy() -> Json {
         let about = "Whether worker nodes are upgraded to every intermediate version (walk), or skip as many as the \
             version skew policy allows (jump).";
         all.insert("hop_nodes".to_owned(), json!({ "enum": ["walk", "jump"], "description": about }));
-        let mut schema = closed(Json::Object(all), &["name"]);
-        set(&mut schema, "description", json!(strategy.entry.about));
+        let mut schema = closed_object(Json::Object(all), &["name"]);
+        set_keyword(&mut schema, "description", json!(strategy.entry.about));
         schema
     });
-    by_name("name", "#/properties/strategy", all)
+    tagged_union("name", "#/properties/strategy", all)
 }
 
-fn webhook() -> Json {
+fn webhook_schema() -> Json {
     let rules = json!({
         "type": "array",
         "items": { "type": "string" },
@@ -338,36 +341,36 @@ fn webhook() -> Json {
         "items": { "type": "string" },
         "description": "Workloads that the webhook's namespaceSelector excludes.",
     });
-    let more = [("name", name()), ("app", json!({ "type": "string" })), ("rules", rules), ("exempt", exempt)];
+    let more = [("name", name_schema()), ("app", json!({ "type": "string" })), ("rules", rules), ("exempt", exempt)];
     section(&WEBHOOK, &more, &["name", "app", "rules"])
 }
 
 /// The JSON Schema of `[[rollout]]`, with one alternative per delivery tool.
-fn rollout() -> Json {
+fn rollout_schema() -> Json {
     let all = DELIVERIES.iter().map(|tool| {
         let mut all = properties(tool.entry);
         all.insert("tool".to_owned(), json!({ "const": tool.entry.name }));
         all.insert("app".to_owned(), json!({ "type": "string" }));
-        all.insert("at".to_owned(), span());
-        let mut schema = closed(Json::Object(all), &["app", "tool", "at"]);
-        set(&mut schema, "description", json!(tool.entry.about));
+        all.insert("at".to_owned(), duration_schema());
+        let mut schema = closed_object(Json::Object(all), &["app", "tool", "at"]);
+        set_keyword(&mut schema, "description", json!(tool.entry.about));
         schema
     });
-    by_name("tool", "#/properties/rollout/items", all)
+    tagged_union("tool", "#/properties/rollout/items", all)
 }
 
-fn beside() -> Json {
+fn actor_schema() -> Json {
     let all = crate::strategy::beside::CATALOG.iter().map(|actor| {
         let mut all = properties(actor.entry);
         all.insert("name".to_owned(), json!({ "const": actor.entry.name }));
-        let mut schema = closed(Json::Object(all), &["name"]);
-        set(&mut schema, "description", json!(actor.entry.about));
+        let mut schema = closed_object(Json::Object(all), &["name"]);
+        set_keyword(&mut schema, "description", json!(actor.entry.about));
         schema
     });
-    by_name("name", "#/properties/actor/items", all)
+    tagged_union("name", "#/properties/actor/items", all)
 }
 
-fn fault() -> Json {
+fn fault_schema() -> Json {
     let all = FAULTS.iter().map(|kind| {
         let mut all = properties(kind.entry);
         let mut required = vec!["kind"];
@@ -375,10 +378,10 @@ fn fault() -> Json {
         let at = "When to inject the fault: a time such as \"5m\", a share of the workers upgraded such as \"50%\", or \
             an upgrade phase such as \"master-2:transition\".";
         all.insert("at".to_owned(), json!({ "type": "string", "description": at }));
-        all.insert("offset".to_owned(), span());
-        let mut every = span();
+        all.insert("offset".to_owned(), duration_schema());
+        let mut every = duration_schema();
         let about = "Injects the fault repeatedly at random times, with this mean time between failures.";
-        set(&mut every, "description", json!(about));
+        set_keyword(&mut every, "description", json!(about));
         all.insert("every".to_owned(), every);
         if !matches!(kind.aim, Aim::Api | Aim::Account | Aim::Plan | Aim::Cluster) {
             required.push("target");
@@ -388,17 +391,20 @@ fn fault() -> Json {
         }
         if let Some(lasting) = &kind.lasting {
             let default = lasting.default.to_string();
-            all.insert("lasting".to_owned(), json!({ "default": default, "anyOf": [{ "const": "never" }, span()] }));
+            all.insert(
+                "lasting".to_owned(),
+                json!({ "default": default, "anyOf": [{ "const": "never" }, duration_schema()] }),
+            );
         }
-        let mut schema = closed(Json::Object(all), &required);
-        set(&mut schema, "description", json!(kind.entry.about));
-        set(&mut schema, "oneOf", json!([{ "required": ["at"] }, { "required": ["every"] }]));
+        let mut schema = closed_object(Json::Object(all), &required);
+        set_keyword(&mut schema, "description", json!(kind.entry.about));
+        set_keyword(&mut schema, "oneOf", json!([{ "required": ["at"] }, { "required": ["every"] }]));
         schema
     });
-    by_name("kind", "#/properties/fault/items", all)
+    tagged_union("kind", "#/properties/fault/items", all)
 }
 
-fn probe() -> Json {
+fn probe_schema() -> Json {
     let kinds = KINDS.map(|(name, _)| name);
     let target = json!({
         "type": "string",
@@ -411,10 +417,10 @@ fn probe() -> Json {
         "enum": kinds,
         "description": "Request that the synthetic probe sends: a put to etcd, or a write through an API server.",
     });
-    section(&PROBE_CLIENT, &[("name", name()), ("kind", kind), ("target", target)], &["name", "kind", "target"])
+    section(&PROBE_CLIENT, &[("name", name_schema()), ("kind", kind), ("target", target)], &["name", "kind", "target"])
 }
 
-fn objective() -> Json {
+fn objective_schema() -> Json {
     let names: Vec<&str> = crate::observe::laws::CATALOG.iter().map(crate::observe::laws::Law::name).collect();
     let laws = json!({ "type": "array", "items": { "type": "string", "enum": names } });
     let with_faults = section(&OBJECTIVE, &[("laws", laws.clone())], &[]);

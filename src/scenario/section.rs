@@ -1,7 +1,7 @@
 //! Definitions and parsed values of scenario tables: regular settings, optional settings and presets.
 
-use super::cloud::Unsaid;
-use super::context::Lower;
+use super::cloud::DefaultPreset;
+use super::context::ReadContext;
 use crate::config::{Diagnostics, Entry, Item, Place, Problem, Reader, Table, Values, code, nearest, resolved};
 
 /// The definition of a scenario table's settings.
@@ -10,12 +10,12 @@ pub(super) struct Section {
     /// Settings that always have a value.
     pub(super) entry: &'static Entry,
     /// Settings that a keyword such as `none` can leave without a value.
-    pub(super) optionals: &'static [&'static Optional],
+    pub(super) optionals: &'static [&'static OptionalSetting],
 }
 
 /// A setting that a keyword can leave without a value, as in `restart = "never"`.
 #[derive(Debug)]
-pub(super) struct Optional {
+pub(super) struct OptionalSetting {
     /// The definition, as an entry with a single setting.
     pub(super) entry: Entry,
     /// The keyword that means "no value", such as `none` or `never`.
@@ -24,7 +24,7 @@ pub(super) struct Optional {
     pub(super) absent: bool,
 }
 
-impl Optional {
+impl OptionalSetting {
     /// Placeholder for the description of `entry`. Users see the description of the setting inside it instead.
     pub(super) const ABOUT: &str = "A table of the scenario file that holds a single optional setting.";
 
@@ -54,7 +54,7 @@ impl Optional {
 /// The parsed value of an optional setting.
 #[derive(Clone, Debug)]
 pub(super) struct OptionalField {
-    optional: &'static Optional,
+    optional: &'static OptionalSetting,
     /// `None` if the setting is turned off by its keyword, explicitly or by default.
     pub(super) values: Option<Values>,
     given: Option<Place>,
@@ -90,12 +90,12 @@ impl Fields {
     }
 
     /// Reads the table in `item`, or returns the defaults if `item` is absent or not a table.
-    pub(super) fn within(section: &'static Section, item: &Item<'_>) -> Fields {
-        item.table().map_or_else(|| Fields::defaults(section), |reader| Fields::whole(section, reader))
+    pub(super) fn read_or_defaults(section: &'static Section, item: &Item<'_>) -> Fields {
+        item.table().map_or_else(|| Fields::defaults(section), |reader| Fields::read_all(section, reader))
     }
 
     /// Reads a table that has only the settings of `section`, and reports any other key.
-    pub(super) fn whole(section: &'static Section, mut reader: Reader<'_>) -> Fields {
+    pub(super) fn read_all(section: &'static Section, mut reader: Reader<'_>) -> Fields {
         let fields = Fields::read(section, &mut reader);
         reader.finish();
         fields
@@ -144,7 +144,7 @@ pub(super) struct Presets {
 
 /// The selected preset and its values, including any that the scenario overrides.
 #[derive(Clone, Debug)]
-pub(super) struct Chosen {
+pub(super) struct SelectedPreset {
     /// The preset's name.
     pub(super) preset: &'static str,
     /// The preset's values, with the scenario's overrides applied.
@@ -155,27 +155,27 @@ pub(super) struct Chosen {
 
 impl Presets {
     /// Reads a preset's name, or a table with `preset` and the keys that differ from it.
-    pub(super) fn read(&'static self, item: &Item<'_>) -> Chosen {
+    pub(super) fn read(&'static self, item: &Item<'_>) -> SelectedPreset {
         self.read_or(item, None)
     }
 
     /// Reads a preset name or table. If given, `unsaid` replaces the first preset as the default.
-    pub(super) fn read_or(&'static self, item: &Item<'_>, unsaid: Option<Unsaid>) -> Chosen {
+    pub(super) fn read_or(&'static self, item: &Item<'_>, unsaid: Option<DefaultPreset>) -> SelectedPreset {
         let find = |name| self.all.iter().copied().find(|section| section.entry.name == name);
         let other = unsaid.and_then(|(name, source)| Some((find(name)?, source)));
         let (first, source) = other.unwrap_or((self.all[0], self.source));
         let chosen = |section: &'static Section, fields: Option<Fields>, named| {
             let fields = fields.unwrap_or_else(|| Fields::defaults(section));
-            Chosen { preset: section.entry.name, fields, named, source }
+            SelectedPreset { preset: section.entry.name, fields, named, source }
         };
         if item.is_string() {
-            let section = self.named(item);
+            let section = self.find_preset(item);
             return chosen(section.unwrap_or(first), None, section.is_some());
         }
         let Some(mut reader) = item.table() else { return chosen(first, None, false) };
         let preset = reader.optional("preset");
         let (section, named) = match preset.is_given() {
-            true => (self.named(&preset).unwrap_or(first), true),
+            true => (self.find_preset(&preset).unwrap_or(first), true),
             false => (first, false),
         };
         let fields = Fields::read(section, &mut reader);
@@ -183,16 +183,16 @@ impl Presets {
         chosen(section, Some(fields), named)
     }
 
-    fn named(&self, item: &Item<'_>) -> Option<&'static Section> {
+    fn find_preset(&self, item: &Item<'_>) -> Option<&'static Section> {
         let names: Vec<(&str, &'static Section)> =
             self.all.iter().map(|section| (section.entry.name, *section)).collect();
         item.choice(&names)
     }
 }
 
-impl Chosen {
+impl SelectedPreset {
     /// Whether this preset is the default because the scenario names none.
-    pub(super) const fn is_unsaid(&self) -> bool {
+    pub(super) const fn is_default(&self) -> bool {
         !self.named
     }
 
@@ -206,7 +206,7 @@ impl Chosen {
 }
 
 /// Returns the index of `name` in `known`, or reports an error that suggests the closest name.
-pub(super) fn reference<'n>(
+pub(super) fn resolve_name<'n>(
     problems: &Diagnostics,
     item: &Item<'_>,
     name: &str,
@@ -229,10 +229,10 @@ pub(super) fn reference<'n>(
     found
 }
 
-impl Lower<'_> {
+impl ReadContext<'_> {
     /// Records a preset if it came from the cloud provider's defaults instead of from the scenario.
-    pub(super) fn chose(&mut self, what: &str, chosen: &Chosen) {
-        if self.cloud.is_some() && chosen.is_unsaid() {
+    pub(super) fn record_default_preset(&mut self, what: &str, chosen: &SelectedPreset) {
+        if self.cloud.is_some() && chosen.is_default() {
             self.presets.insert(format!("`{}` {what}", chosen.preset));
         }
     }

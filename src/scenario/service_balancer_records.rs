@@ -3,7 +3,7 @@
 //! Values that a controller configures come from that controller's source code. How quickly a cloud applies changes is
 //! not documented, so those delays come from published measurements where available, and are estimates otherwise.
 
-use super::balancer_records::{ELB_RETRY, NLB_RETRY, Retry, retry};
+use super::balancer_records::{ELB_RETRY, NLB_RETRY, RetryDefaults, retry_settings};
 use super::record::{count, dist, estimate, flag, period, setting, span, table};
 use super::section::{Presets, Section};
 use crate::config::{Kind, Setting};
@@ -17,21 +17,21 @@ pub(super) static SERVICE_BALANCERS: Presets = Presets {
 };
 
 /// The defaults of one Service load balancer preset, as TOML values, and their sources.
-struct Service {
+struct BalancerDefaults {
     source: &'static str,
     policy: &'static str,
-    checks: Checks,
-    lags: Lags,
+    checks: HealthChecks,
+    lags: Delays,
     to_pods: &'static str,
     per_request: &'static str,
-    retry: Retry,
+    retry: RetryDefaults,
     fail_open: (&'static str, &'static str),
-    leaving: Leaving,
+    leaving: TargetRemoval,
     readiness_gate: (&'static str, &'static str),
 }
 
 /// A load balancer's health check defaults, as TOML values.
-struct Checks {
+struct HealthChecks {
     interval: &'static str,
     timeout: &'static str,
     unhealthy: &'static str,
@@ -39,7 +39,7 @@ struct Checks {
 }
 
 /// How long a load balancer takes to apply health and registration changes, as TOML values.
-struct Lags {
+struct Delays {
     source: &'static str,
     propagation: &'static str,
     deregistration: &'static str,
@@ -48,19 +48,19 @@ struct Lags {
 
 /// How a load balancer treats open connections to a deregistered or unhealthy target. Pairs are a default and its
 /// source.
-struct Leaving {
+struct TargetRemoval {
     deregistered: (&'static str, &'static str),
     draining: &'static str,
     down: (&'static str, &'static str),
 }
 
-const NO_GATE: (&str, &str) = ("false", "kubernetes: a pod has no readiness gates by default");
+const NO_READINESS_GATE: (&str, &str) = ("false", "kubernetes: a pod has no readiness gates by default");
 
-const fn service(own: &Service) -> [Setting; 17] {
-    let [interval, timeout, unhealthy, healthy] = checks(own.source, &own.checks);
-    let [propagation, deregistration, registration] = lags(&own.lags);
-    let [on_deregistered, draining, on_down] = leaving(&own.leaving);
-    let [next_tries, connect_timeout] = retry(&own.retry);
+const fn balancer_settings(own: &BalancerDefaults) -> [Setting; 17] {
+    let [interval, timeout, unhealthy, healthy] = health_check_settings(own.source, &own.checks);
+    let [propagation, deregistration, registration] = delay_settings(&own.lags);
+    let [on_deregistered, draining, on_down] = removal_settings(&own.leaving);
+    let [next_tries, connect_timeout] = retry_settings(&own.retry);
     [
         setting(
             "external_traffic_policy",
@@ -112,7 +112,7 @@ const fn service(own: &Service) -> [Setting; 17] {
     ]
 }
 
-const fn checks(source: &'static str, own: &Checks) -> [Setting; 4] {
+const fn health_check_settings(source: &'static str, own: &HealthChecks) -> [Setting; 4] {
     [
         period("interval", own.interval, "Interval between the load balancer's health checks of each target.", source),
         period("timeout", own.timeout, "Time after which an unanswered health check counts as failed.", source),
@@ -133,7 +133,7 @@ const fn checks(source: &'static str, own: &Checks) -> [Setting; 4] {
     ]
 }
 
-const fn lags(own: &Lags) -> [Setting; 3] {
+const fn delay_settings(own: &Delays) -> [Setting; 3] {
     [
         dist(
             "propagation",
@@ -157,7 +157,7 @@ const fn lags(own: &Lags) -> [Setting; 3] {
     ]
 }
 
-const fn leaving(own: &Leaving) -> [Setting; 3] {
+const fn removal_settings(own: &TargetRemoval) -> [Setting; 3] {
     const KINDS: Kind = Kind::Choice(&["keep", "cut"]);
     [
         setting(
@@ -191,18 +191,18 @@ static ELB: Section = Section {
         "elb-classic",
         "An AWS Classic Load Balancer (ELB), as configured by the in-tree cloud provider.",
         &ELB_SETTINGS,
-        &[INTREE],
+        &[AWS_IN_TREE],
     ),
     optionals: &[],
 };
-const INTREE: &str = "kubernetes staging/src/k8s.io/legacy-cloud-providers/aws/aws_loadbalancer.go";
+const AWS_IN_TREE: &str = "kubernetes staging/src/k8s.io/legacy-cloud-providers/aws/aws_loadbalancer.go";
 const ELB_DRAINING: &str = "kubernetes legacy-cloud-providers/aws/aws.go: connection draining is off unless enabled \
     by an annotation; AWS Classic Load Balancers user guide: without it, in-flight requests are not completed";
-static ELB_SETTINGS: [Setting; 17] = service(&Service {
-    source: INTREE,
+static ELB_SETTINGS: [Setting; 17] = balancer_settings(&BalancerDefaults {
+    source: AWS_IN_TREE,
     policy: "\"Cluster\"",
-    checks: Checks { interval: "\"10s\"", timeout: "\"5s\"", unhealthy: "6", healthy: "2" },
-    lags: Lags {
+    checks: HealthChecks { interval: "\"10s\"", timeout: "\"5s\"", unhealthy: "6", healthy: "2" },
+    lags: Delays {
         source: estimate!(
             "a Classic ELB applies changes within seconds; a new target must pass two health checks 10 s apart"
         ),
@@ -214,8 +214,12 @@ static ELB_SETTINGS: [Setting; 17] = service(&Service {
     per_request: "false",
     retry: ELB_RETRY,
     fail_open: ("false", "AWS Classic Load Balancers user guide: returns 503 when no instance is healthy"),
-    leaving: Leaving { deregistered: ("\"cut\"", ELB_DRAINING), draining: "\"0s\"", down: ("\"cut\"", ELB_DRAINING) },
-    readiness_gate: NO_GATE,
+    leaving: TargetRemoval {
+        deregistered: ("\"cut\"", ELB_DRAINING),
+        draining: "\"0s\"",
+        down: ("\"cut\"", ELB_DRAINING),
+    },
+    readiness_gate: NO_READINESS_GATE,
 });
 
 static NLB: Section = Section {
@@ -223,7 +227,7 @@ static NLB: Section = Section {
         "nlb",
         "An AWS Network Load Balancer (NLB) with nodes as targets, as configured by the in-tree cloud provider.",
         &NLB_SETTINGS,
-        &[INTREE, NLB_LAG],
+        &[AWS_IN_TREE, NLB_LAG],
     ),
     optionals: &[],
 };
@@ -251,14 +255,19 @@ static NLB_IP: Section = Section {
 };
 const AWS_SERVICE: &str = "kubernetes-sigs/aws-load-balancer-controller pkg/service/model_builder.go";
 const NLB_LAG: &str = "aws/containers-roadmap issue 470 and kubernetes-sigs/aws-load-balancer-controller issue 1834";
-const NLB_LEAVING: &str = "AWS Network Load Balancers user guide, target group attributes: by default, connections to \
+const NLB_REMOVAL: &str = "AWS Network Load Balancers user guide, target group attributes: by default, connections to \
     a deregistered target stay open and connections to an unhealthy target are terminated";
-const fn nlb(source: &'static str, policy: &'static str, checks: Checks, to_pods: &'static str) -> [Setting; 17] {
-    service(&Service {
+const fn nlb_settings(
+    source: &'static str,
+    policy: &'static str,
+    checks: HealthChecks,
+    to_pods: &'static str,
+) -> [Setting; 17] {
+    balancer_settings(&BalancerDefaults {
         source,
         policy,
         checks,
-        lags: Lags {
+        lags: Delays {
             source: NLB_LAG,
             propagation: "{ uniform = [\"30s\", \"40s\"] }",
             deregistration: "{ uniform = [\"100s\", \"140s\"] }",
@@ -268,30 +277,30 @@ const fn nlb(source: &'static str, policy: &'static str, checks: Checks, to_pods
         per_request: "false",
         retry: NLB_RETRY,
         fail_open: ("true", "AWS Network Load Balancers user guide, health checks: an NLB fails open"),
-        leaving: Leaving {
-            deregistered: ("\"keep\"", NLB_LEAVING),
+        leaving: TargetRemoval {
+            deregistered: ("\"keep\"", NLB_REMOVAL),
             draining: "\"300s\"",
-            down: ("\"cut\"", NLB_LEAVING),
+            down: ("\"cut\"", NLB_REMOVAL),
         },
-        readiness_gate: NO_GATE,
+        readiness_gate: NO_READINESS_GATE,
     })
 }
-static NLB_SETTINGS: [Setting; 17] = nlb(
-    INTREE,
+static NLB_SETTINGS: [Setting; 17] = nlb_settings(
+    AWS_IN_TREE,
     "\"Cluster\"",
-    Checks { interval: "\"30s\"", timeout: "\"10s\"", unhealthy: "3", healthy: "3" },
+    HealthChecks { interval: "\"30s\"", timeout: "\"10s\"", unhealthy: "3", healthy: "3" },
     "false",
 );
-static NLB_LOCAL_SETTINGS: [Setting; 17] = nlb(
+static NLB_LOCAL_SETTINGS: [Setting; 17] = nlb_settings(
     NLB_LOCAL_CHECKS,
     "\"Local\"",
-    Checks { interval: "\"10s\"", timeout: "\"10s\"", unhealthy: "2", healthy: "2" },
+    HealthChecks { interval: "\"10s\"", timeout: "\"10s\"", unhealthy: "2", healthy: "2" },
     "false",
 );
-static NLB_IP_SETTINGS: [Setting; 17] = nlb(
+static NLB_IP_SETTINGS: [Setting; 17] = nlb_settings(
     AWS_SERVICE,
     "\"Cluster\"",
-    Checks { interval: "\"10s\"", timeout: "\"10s\"", unhealthy: "3", healthy: "3" },
+    HealthChecks { interval: "\"10s\"", timeout: "\"10s\"", unhealthy: "3", healthy: "3" },
     "true",
 );
 
@@ -318,14 +327,14 @@ const AWS_INGRESS: &str = "kubernetes-sigs/aws-load-balancer-controller pkg/ingr
 const ALB_LAG: &str = "kubernetes-sigs/aws-load-balancer-controller issue 2366: a target that was deregistered after \
     2 s received requests for another 17 s; AWS Application Load Balancers user guide: a new target is healthy after \
     one check";
-const ALB_LEAVING: &str =
+const ALB_REMOVAL: &str =
     "AWS Application Load Balancers user guide, deregistration delay: in-flight requests have 300 s to complete";
-const fn alb(to_pods: &'static str) -> [Setting; 17] {
-    service(&Service {
+const fn alb_settings(to_pods: &'static str) -> [Setting; 17] {
+    balancer_settings(&BalancerDefaults {
         source: AWS_INGRESS,
         policy: "\"Cluster\"",
-        checks: Checks { interval: "\"15s\"", timeout: "\"5s\"", unhealthy: "2", healthy: "2" },
-        lags: Lags {
+        checks: HealthChecks { interval: "\"15s\"", timeout: "\"5s\"", unhealthy: "2", healthy: "2" },
+        lags: Delays {
             source: ALB_LAG,
             propagation: "{ uniform = [\"1s\", \"5s\"] }",
             deregistration: "{ uniform = [\"12s\", \"20s\"] }",
@@ -333,16 +342,16 @@ const fn alb(to_pods: &'static str) -> [Setting; 17] {
         },
         to_pods,
         per_request: "true",
-        retry: Retry {
+        retry: RetryDefaults {
             tries_source: "AWS Application Load Balancers user guide, troubleshooting: returns 502 if a target closes \
                 or refuses the connection, and 504 if it does not respond",
             ..NLB_RETRY
         },
         fail_open: ("true", "AWS Application Load Balancers user guide, health checks: an ALB fails open"),
-        leaving: Leaving {
-            deregistered: ("\"cut\"", ALB_LEAVING),
+        leaving: TargetRemoval {
+            deregistered: ("\"cut\"", ALB_REMOVAL),
             draining: "\"300s\"",
-            down: ("\"keep\"", ALB_LEAVING),
+            down: ("\"keep\"", ALB_REMOVAL),
         },
         readiness_gate: (
             "false",
@@ -351,8 +360,8 @@ const fn alb(to_pods: &'static str) -> [Setting; 17] {
         ),
     })
 }
-static ALB_SETTINGS: [Setting; 17] = alb("false");
-static ALB_IP_SETTINGS: [Setting; 17] = alb("true");
+static ALB_SETTINGS: [Setting; 17] = alb_settings("false");
+static ALB_IP_SETTINGS: [Setting; 17] = alb_settings("true");
 
 static GOOGLE: Section = Section {
     entry: &table(
@@ -376,12 +385,12 @@ static GOOGLE_LOCAL: Section = Section {
 const GOOGLE_L4: &str = "kubernetes/ingress-gce pkg/l4/healthchecks: unhealthy after three failed checks 8 s apart \
     (two checks 3 s apart with externalTrafficPolicy Local); healthy after one success";
 const GOOGLE_DRAINING: &str = "kubernetes/ingress-gce pkg/l4/backends/backends.go: connection draining for 30 s";
-const fn google(policy: &'static str, interval: &'static str, unhealthy: &'static str) -> [Setting; 17] {
-    service(&Service {
+const fn google_settings(policy: &'static str, interval: &'static str, unhealthy: &'static str) -> [Setting; 17] {
+    balancer_settings(&BalancerDefaults {
         source: GOOGLE_L4,
         policy,
-        checks: Checks { interval, timeout: "\"1s\"", unhealthy, healthy: "1" },
-        lags: Lags {
+        checks: HealthChecks { interval, timeout: "\"1s\"", unhealthy, healthy: "1" },
+        lags: Delays {
             source: estimate!(
                 "the load balancer applies health check results and instance group changes within seconds"
             ),
@@ -391,7 +400,7 @@ const fn google(policy: &'static str, interval: &'static str, unhealthy: &'stati
         },
         to_pods: "false",
         per_request: "false",
-        retry: Retry {
+        retry: RetryDefaults {
             tries_source: "Google Cloud documentation, passthrough load balancers: they are not proxies, so they \
                 cannot retry",
             ..NLB_RETRY
@@ -401,7 +410,7 @@ const fn google(policy: &'static str, interval: &'static str, unhealthy: &'stati
             "Google Cloud documentation, backend selection: when all backends are unhealthy, all of them receive \
              traffic",
         ),
-        leaving: Leaving {
+        leaving: TargetRemoval {
             deregistered: ("\"cut\"", GOOGLE_DRAINING),
             draining: "\"30s\"",
             down: (
@@ -409,30 +418,31 @@ const fn google(policy: &'static str, interval: &'static str, unhealthy: &'stati
                 "Google Cloud documentation, connection tracking: TCP connections persist on unhealthy backends",
             ),
         },
-        readiness_gate: NO_GATE,
+        readiness_gate: NO_READINESS_GATE,
     })
 }
-static GOOGLE_SETTINGS: [Setting; 17] = google("\"Cluster\"", "\"8s\"", "3");
-static GOOGLE_LOCAL_SETTINGS: [Setting; 17] = google("\"Local\"", "\"3s\"", "2");
+static GOOGLE_SETTINGS: [Setting; 17] = google_settings("\"Cluster\"", "\"8s\"", "3");
+static GOOGLE_LOCAL_SETTINGS: [Setting; 17] = google_settings("\"Local\"", "\"3s\"", "2");
 
 static GOOGLE_HTTP: Section = Section {
     entry: &table(
         "google-http",
         "The Google Cloud Application Load Balancer that GKE creates for an Ingress, with pod IPs as targets.",
         &GOOGLE_HTTP_SETTINGS,
-        &[GOOGLE_INGRESS, GOOGLE_GONE],
+        &[GOOGLE_INGRESS, GOOGLE_502_SOURCE],
     ),
     optionals: &[],
 };
 const GOOGLE_INGRESS: &str = "kubernetes/ingress-gce pkg/translator/healthchecks.go: unhealthy after two failed \
     checks 15 s apart; healthy after one success";
-const GOOGLE_GONE: &str = "kubernetes/ingress-gce issue 769: requests to a pod that has just terminated get a 502";
+const GOOGLE_502_SOURCE: &str =
+    "kubernetes/ingress-gce issue 769: requests to a pod that has just terminated get a 502";
 const GOOGLE_NO_DRAINING: &str = "kubernetes/ingress-gce: no connection draining unless a BackendConfig enables it";
-static GOOGLE_HTTP_SETTINGS: [Setting; 17] = service(&Service {
+static GOOGLE_HTTP_SETTINGS: [Setting; 17] = balancer_settings(&BalancerDefaults {
     source: GOOGLE_INGRESS,
     policy: "\"Cluster\"",
-    checks: Checks { interval: "\"15s\"", timeout: "\"15s\"", unhealthy: "2", healthy: "1" },
-    lags: Lags {
+    checks: HealthChecks { interval: "\"15s\"", timeout: "\"15s\"", unhealthy: "2", healthy: "1" },
+    lags: Delays {
         source: estimate!(
             "the load balancer applies health check results and network endpoint group changes within seconds"
         ),
@@ -442,9 +452,9 @@ static GOOGLE_HTTP_SETTINGS: [Setting; 17] = service(&Service {
     },
     to_pods: "true",
     per_request: "true",
-    retry: Retry { tries_source: GOOGLE_GONE, ..NLB_RETRY },
+    retry: RetryDefaults { tries_source: GOOGLE_502_SOURCE, ..NLB_RETRY },
     fail_open: ("false", "kubernetes/ingress-gce issue 1718: returns 502 while no endpoint is healthy"),
-    leaving: Leaving {
+    leaving: TargetRemoval {
         deregistered: ("\"cut\"", GOOGLE_NO_DRAINING),
         draining: "\"0s\"",
         down: ("\"keep\"", estimate!("an unhealthy endpoint gets no new requests but can finish in-flight ones")),
@@ -468,11 +478,11 @@ static AZURE: Section = Section {
 const CLOUD_AZURE: &str = "cloud-provider-azure pkg/consts: HealthProbeDefaultProbeInterval 5, DefaultNumOfProbe 2";
 const AZURE_FLOWS: &str =
     "Azure Load Balancer documentation, health probes: established TCP flows continue when an instance's probe fails";
-static AZURE_SETTINGS: [Setting; 17] = service(&Service {
+static AZURE_SETTINGS: [Setting; 17] = balancer_settings(&BalancerDefaults {
     source: CLOUD_AZURE,
     policy: "\"Cluster\"",
-    checks: Checks { interval: "\"5s\"", timeout: "\"5s\"", unhealthy: "2", healthy: "2" },
-    lags: Lags {
+    checks: HealthChecks { interval: "\"5s\"", timeout: "\"5s\"", unhealthy: "2", healthy: "2" },
+    lags: Delays {
         source: estimate!("the load balancer applies health probe results and backend pool changes within seconds"),
         propagation: "{ uniform = [\"1s\", \"3s\"] }",
         deregistration: "{ uniform = [\"5s\", \"20s\"] }",
@@ -480,7 +490,7 @@ static AZURE_SETTINGS: [Setting; 17] = service(&Service {
     },
     to_pods: "false",
     per_request: "false",
-    retry: Retry {
+    retry: RetryDefaults {
         tries_source: "Azure Load Balancer documentation: a layer 4 load balancer that forwards packets, so it cannot \
             retry",
         ..NLB_RETRY
@@ -489,8 +499,12 @@ static AZURE_SETTINGS: [Setting; 17] = service(&Service {
         "false",
         "Azure Load Balancer documentation, health probes: when all probes fail, no new flows are forwarded",
     ),
-    leaving: Leaving { deregistered: ("\"keep\"", AZURE_FLOWS), draining: "\"0s\"", down: ("\"keep\"", AZURE_FLOWS) },
-    readiness_gate: NO_GATE,
+    leaving: TargetRemoval {
+        deregistered: ("\"keep\"", AZURE_FLOWS),
+        draining: "\"0s\"",
+        down: ("\"keep\"", AZURE_FLOWS),
+    },
+    readiness_gate: NO_READINESS_GATE,
 });
 
 static GENERIC: Section = Section {
@@ -504,11 +518,11 @@ static GENERIC: Section = Section {
     optionals: &[],
 };
 const NEUTRAL: &str = "rollproof's choice: an unknown load balancer must not decide the verdict";
-static GENERIC_SETTINGS: [Setting; 17] = service(&Service {
+static GENERIC_SETTINGS: [Setting; 17] = balancer_settings(&BalancerDefaults {
     source: NEUTRAL,
     policy: "\"Cluster\"",
-    checks: Checks { interval: "\"10s\"", timeout: "\"5s\"", unhealthy: "0", healthy: "1" },
-    lags: Lags {
+    checks: HealthChecks { interval: "\"10s\"", timeout: "\"5s\"", unhealthy: "0", healthy: "1" },
+    lags: Delays {
         source: estimate!("about as fast as kube-proxy follows an EndpointSlice"),
         propagation: "\"0s\"",
         deregistration: "\"500ms\"",
@@ -516,8 +530,8 @@ static GENERIC_SETTINGS: [Setting; 17] = service(&Service {
     },
     to_pods: "true",
     per_request: "false",
-    retry: Retry { tries_source: NEUTRAL, ..NLB_RETRY },
+    retry: RetryDefaults { tries_source: NEUTRAL, ..NLB_RETRY },
     fail_open: ("false", NEUTRAL),
-    leaving: Leaving { deregistered: ("\"keep\"", NEUTRAL), draining: "\"0s\"", down: ("\"keep\"", NEUTRAL) },
-    readiness_gate: NO_GATE,
+    leaving: TargetRemoval { deregistered: ("\"keep\"", NEUTRAL), draining: "\"0s\"", down: ("\"keep\"", NEUTRAL) },
+    readiness_gate: NO_READINESS_GATE,
 });

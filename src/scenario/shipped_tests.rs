@@ -10,21 +10,21 @@ use crate::base::{Span, Version};
 use crate::engine::Dist;
 use crate::world::spec::*;
 
-fn names() -> impl Iterator<Item = &'static str> {
+fn scenario_names() -> impl Iterator<Item = &'static str> {
     shipped::ALL.iter().map(|one| one.name)
 }
 
-fn path(name: &str) -> PathBuf {
+fn scenario_path(name: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(format!("scenarios/{name}.toml"))
 }
 
-fn read(name: &str, overrides: &[&str], strategy: Option<&str>) -> Result<Scenario, Refused> {
+fn load_builtin(name: &str, overrides: &[&str], strategy: Option<&str>) -> Result<Scenario, Refused> {
     let overrides: Vec<String> = overrides.iter().map(|text| (*text).to_owned()).collect();
-    load(&path(name), &overrides, strategy)
+    load(&scenario_path(name), &overrides, strategy)
 }
 
-fn sound(name: &str, overrides: &[&str]) -> Scenario {
-    read(name, overrides, None).unwrap_or_else(|refused| panic!("{name}: {refused}"))
+fn load_valid(name: &str, overrides: &[&str]) -> Scenario {
+    load_builtin(name, overrides, None).unwrap_or_else(|refused| panic!("{name}: {refused}"))
 }
 
 /// Converts TOML to JSON, for validation against the schema.
@@ -33,7 +33,7 @@ fn as_json(text: &str) -> Json {
 }
 
 #[test]
-fn every_shipped_scenario_is_in_the_list_and_loads_without_a_warning() {
+fn every_builtin_scenario_is_listed_and_loads_without_warnings() {
     let mut found = Vec::new();
     let root = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("scenarios");
     let mut folders = vec![root.clone()];
@@ -48,11 +48,11 @@ fn every_shipped_scenario_is_in_the_list_and_loads_without_a_warning() {
         }
     }
     found.sort();
-    let mut listed: Vec<&str> = names().collect();
+    let mut listed: Vec<&str> = scenario_names().collect();
     listed.sort_unstable();
     assert_eq!(found, listed, "the list in src/scenario/shipped.rs lacks a file of scenarios/");
-    for name in names() {
-        let scenario = sound(name, &[]);
+    for name in scenario_names() {
+        let scenario = load_valid(name, &[]);
         // A scenario with a deliberate misconfiguration may already get a warning when it is loaded.
         let planted = name.starts_with("flaws/") && !name.ends_with("-repaired");
         assert!(planted || scenario.warnings.is_empty(), "{name}: {}", scenario.warnings);
@@ -63,9 +63,9 @@ fn every_shipped_scenario_is_in_the_list_and_loads_without_a_warning() {
 }
 
 #[test]
-fn a_shipped_scenario_has_its_path_for_a_name_and_the_last_part_where_only_one_has_it() {
+fn builtin_scenario_is_found_by_path_or_unique_short_name() {
     let found = |name: &str| shipped::find(name).map(|one| one.name);
-    for name in names() {
+    for name in scenario_names() {
         assert_eq!(found(name), Some(name));
         assert_eq!(found(&format!("scenarios/{name}.toml")), Some(name));
     }
@@ -79,9 +79,9 @@ fn a_shipped_scenario_has_its_path_for_a_name_and_the_last_part_where_only_one_h
 }
 
 #[test]
-fn every_shipped_scenario_opens_with_question_expectation_and_sources() {
-    for name in names() {
-        let text = std::fs::read_to_string(path(name)).expect("it is there");
+fn every_builtin_scenario_starts_with_question_expectation_and_sources() {
+    for name in scenario_names() {
+        let text = std::fs::read_to_string(scenario_path(name)).expect("it is there");
         let comment: Vec<&str> = text.lines().take_while(|line| line.starts_with('#')).collect();
         for part in ["# Question: ", "# Expected: ", "# Sources:"] {
             assert!(comment.iter().any(|line| line.starts_with(part)), "{name} lacks {part}");
@@ -90,23 +90,23 @@ fn every_shipped_scenario_opens_with_question_expectation_and_sources() {
 }
 
 #[test]
-fn the_measured_experiments_stand_on_one_cluster() {
+fn measured_scenarios_share_one_cluster_definition() {
     let cluster = |name: &str| {
-        let file = as_json(&std::fs::read_to_string(path(name)).expect("it is there"));
+        let file = as_json(&std::fs::read_to_string(scenario_path(name)).expect("it is there"));
         (file["cluster"].clone(), file["node_pool"].clone())
     };
     let own = cluster("measured-cluster");
     assert!(own.0.is_object() && own.1.is_array());
-    for name in names().filter(|name| name.starts_with("measured/")) {
+    for name in scenario_names().filter(|name| name.starts_with("measured/")) {
         assert_eq!(cluster(name), own, "{name}");
     }
 }
 
 #[test]
-fn every_parameter_of_the_measurements_can_be_set() {
+fn every_parameter_of_the_measured_scenarios_can_be_overridden() {
     use crate::base::IntOrPercent::Int;
     let app = |name: &str, argument: &str| {
-        let scenario = sound(name, &[argument]);
+        let scenario = load_valid(name, &[argument]);
         let spec = (*scenario.spec).clone();
         (spec.apps.iter().next().cloned().expect("the app"), spec.groups.iter().next().cloned().expect("a group"), spec)
     };
@@ -122,20 +122,20 @@ fn every_parameter_of_the_measurements_can_be_set() {
         assert_eq!(app(&name, "app.web.pdb=\"none\"").2.budgets.len(), 0);
     }
     for name in ["measured/etcdkill", "measured/leasekill"] {
-        let scenario = sound(name, &["fault[0].signal=\"term\""]);
+        let scenario = load_valid(name, &["fault[0].signal=\"term\""]);
         assert_eq!(scenario.faults[0].values.choice("signal"), "term");
     }
     for (name, key) in [("masters", "master_down"), ("masters", "master_pause"), ("upgradeworkers", "worker_down")] {
-        let scenario = sound(&format!("measured/{name}"), &[&format!("strategy.{key}=\"33s\"")]);
+        let scenario = load_valid(&format!("measured/{name}"), &[&format!("strategy.{key}=\"33s\"")]);
         assert_eq!(scenario.strategy.values.span(key), Span::secs(33));
     }
-    assert_eq!(sound("measured/masters", &["strategy.signal=\"kill\""]).strategy.values.choice("signal"), "kill");
+    assert_eq!(load_valid("measured/masters", &["strategy.signal=\"kill\""]).strategy.values.choice("signal"), "kill");
 }
 
 #[test]
-fn a_resolved_scenario_reads_back_equal_and_gives_itself() {
-    for name in names() {
-        let scenario = sound(name, &[]);
+fn resolved_scenario_round_trips_and_resolving_is_idempotent() {
+    for name in scenario_names() {
+        let scenario = load_valid(name, &[]);
         let text = resolved(&scenario);
         let again = parse("resolved.toml", text, &[], None).unwrap_or_else(|refused| panic!("{name}: {refused}"));
         assert_eq!(again.spec, scenario.spec, "{name}");
@@ -151,7 +151,7 @@ fn a_resolved_scenario_reads_back_equal_and_gives_itself() {
 
 #[test]
 fn a_resolved_default_names_its_source() {
-    let scenario = sound("book-ch18", &[]);
+    let scenario = load_valid("book-ch18", &[]);
     let text = resolved(&scenario);
     for line in [
         "election = \"1s\"  # default: etcd embed/config.go",
@@ -168,8 +168,8 @@ fn a_resolved_default_names_its_source() {
 }
 
 #[test]
-fn the_book_is_what_the_chapter_says() {
-    let spec = sound("book-ch18", &[]).spec;
+fn book_ch18_scenario_has_the_cluster_described_in_the_book() {
+    let spec = load_valid("book-ch18", &[]).spec;
     let plane = &spec.control_plane;
     assert_eq!((plane.from, plane.to), (Version::new(1, 14, 10), Version::new(1, 15, 7)));
     assert_eq!(
@@ -189,73 +189,76 @@ fn the_book_is_what_the_chapter_says() {
 }
 
 /// The first workload and the PodDisruptionBudgets of scenario `book-ch18` with these overrides.
-fn web(overrides: &[&str]) -> (AppSpec, Vec<BudgetSpec>) {
-    let spec = sound("book-ch18", overrides).spec;
+fn web_app_and_pdbs(overrides: &[&str]) -> (AppSpec, Vec<BudgetSpec>) {
+    let spec = load_valid("book-ch18", overrides).spec;
     (spec.apps.iter().next().cloned().expect("the app"), spec.budgets.clone())
 }
 
 #[test]
-fn every_override_that_the_contract_names_works() {
+fn overrides_apply_to_replicas_pdbs_probes_and_presets() {
     use crate::base::IntOrPercent::Int;
     for replicas in [1, 2, 5] {
         let argument = format!("cluster.control_plane.replicas={replicas}");
-        assert_eq!(sound("book-ch18", &[&argument]).spec.control_plane.replicas, replicas);
+        assert_eq!(load_valid("book-ch18", &[&argument]).spec.control_plane.replicas, replicas);
     }
-    let (app, _) = web(&["app.web.pre_stop=\"0s\"", "app.web.on_sigterm=\"exit\""]);
+    let (app, _) = web_app_and_pdbs(&["app.web.pre_stop=\"0s\"", "app.web.on_sigterm=\"exit\""]);
     assert_eq!((app.pre_stop, app.on_sigterm), (Span::ZERO, OnSigterm::Exit));
-    let (app, budgets) = web(&["app.web.replicas=1", "app.web.pdb=\"none\""]);
+    let (app, budgets) = web_app_and_pdbs(&["app.web.replicas=1", "app.web.pdb=\"none\""]);
     assert_eq!((app.replicas, budgets.iter().any(|budget| budget.name == "web")), (1, false));
-    let (_, budgets) = web(&["app.web.replicas=1", "app.web.pdb.min_available=1"]);
+    let (_, budgets) = web_app_and_pdbs(&["app.web.replicas=1", "app.web.pdb.min_available=1"]);
     assert_eq!(budgets[0].rule, BudgetRule::MinAvailable(Int(1)), "it replaces max_unavailable");
-    let (_, budgets) = web(&["app.web.pdb=\"none\"", "app.web.pdb.min_available=1"]);
+    let (_, budgets) = web_app_and_pdbs(&["app.web.pdb=\"none\"", "app.web.pdb.min_available=1"]);
     assert_eq!(budgets[0].rule, BudgetRule::MinAvailable(Int(1)), "a table replaces the word");
-    let balancer = |overrides: &[&str]| sound("measured-cluster", overrides).spec.control_plane.load_balancer.clone();
+    let balancer =
+        |overrides: &[&str]| load_valid("measured-cluster", overrides).spec.control_plane.load_balancer.clone();
     let changed = balancer(&["cluster.control_plane.load_balancer.interval=\"7s\""]);
     assert_eq!((changed.interval, changed.check), (Span::secs(7), HealthCheck::Readyz), "the preset stays");
     assert_eq!(balancer(&["cluster.control_plane.load_balancer=\"nlb\""]).on_down, OnDown::Cut);
-    let (app, _) = web(&["app.web.readiness=\"none\"", "app.web.traffic.new.rps=1000000"]);
+    let (app, _) = web_app_and_pdbs(&["app.web.readiness=\"none\"", "app.web.traffic.new.rps=1000000"]);
     assert_eq!(app.readiness, None);
 }
 
 #[test]
-fn a_skipped_minor_is_refused_at_the_argument_with_the_rule() {
-    let refused = read("book-ch18", &["cluster.version.to=\"1.16.0\""], None).expect_err("it skips 1.15").to_string();
+fn skipped_minor_version_or_downgrade_is_rejected_at_the_override() {
+    let refused =
+        load_builtin("book-ch18", &["cluster.version.to=\"1.16.0\""], None).expect_err("it skips 1.15").to_string();
     assert!(
         refused.starts_with("--set #1:1:20: error[E0202]: cannot upgrade the control plane from 1.14.10 to 1.16.0"),
         "{refused}"
     );
     assert!(refused.contains("version skew policy") && refused.contains("help: upgrade to 1.15 first"), "{refused}");
-    let refused = read("book-ch18", &["cluster.version.to=\"1.14.2\""], None).expect_err("it goes back").to_string();
+    let refused =
+        load_builtin("book-ch18", &["cluster.version.to=\"1.14.2\""], None).expect_err("it goes back").to_string();
     assert!(refused.contains("cannot downgrade the control plane from 1.14.10 to 1.14.2"), "{refused}");
 }
 
 #[test]
-fn another_strategy_keeps_the_settings_that_it_has() {
+fn replacing_the_strategy_keeps_the_settings_that_both_have() {
     let given = &["strategy.post_drain_delay=\"2m\""][..];
-    let scenario = read("book-ch18", given, Some("kops")).expect("a strategy");
+    let scenario = load_builtin("book-ch18", given, Some("kops")).expect("a strategy");
     assert_eq!(scenario.strategy.name(), "kops");
     assert_eq!(scenario.strategy.values.span("post_drain_delay"), Span::mins(2));
     assert_eq!(scenario.strategy.values.count("validate_count"), 2, "the default of kops, not of kops-1.15");
-    assert_ne!(scenario.hash, sound("book-ch18", given).hash);
-    let refused = read("book-ch18", &[], Some("kosp")).expect_err("no such strategy").to_string();
+    assert_ne!(scenario.hash, load_valid("book-ch18", given).hash);
+    let refused = load_builtin("book-ch18", &[], Some("kosp")).expect_err("no such strategy").to_string();
     assert!(refused.starts_with("--strategy:1:15: error[E0205]: unknown strategy `kosp`"), "{refused}");
     assert!(refused.contains("did you mean `kops`?"), "{refused}");
 }
 
 #[test]
-fn the_schema_accepts_every_shipped_scenario_and_its_resolved_form() {
+fn schema_accepts_every_builtin_scenario_and_its_resolved_form() {
     let schema = schema();
-    for name in names() {
-        let text = std::fs::read_to_string(path(name)).expect("it is there");
+    for name in scenario_names() {
+        let text = std::fs::read_to_string(scenario_path(name)).expect("it is there");
         assert_eq!(mismatch(&schema, &schema, &as_json(&text)), None, "{name}");
-        assert_eq!(mismatch(&schema, &schema, &as_json(resolved(&sound(name, &[])))), None, "{name}, resolved");
+        assert_eq!(mismatch(&schema, &schema, &as_json(resolved(&load_valid(name, &[])))), None, "{name}, resolved");
     }
 }
 
 #[test]
-fn the_schema_flags_misspelt_keys_and_wrong_values_wherever_they_stand() {
+fn schema_rejects_misspelled_keys_and_invalid_values_at_any_depth() {
     let schema = schema();
-    let text = std::fs::read_to_string(path("book-ch18")).expect("it is there");
+    let text = std::fs::read_to_string(scenario_path("book-ch18")).expect("it is there");
     for (good, bad) in [
         ("[cluster.control_plane]\nreplicas", "[cluster.control_plane]\nreplica"),
         ("count = 3", "cuont = 3"),

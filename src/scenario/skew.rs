@@ -1,19 +1,19 @@
 //! Rejects an upgrade that would leave a kubelet further behind the API server than the version skew policy allows.
 
-use super::checks::Given;
+use super::checks::CheckInput;
 use crate::base::Version;
 use crate::config::{Diagnostics, Problem, code};
 use crate::strategy::Target;
 use crate::strategy::skew::SkewPolicy;
 
 /// Reports the oldest kubelet of each pool that the control-plane upgrade would put outside the allowed version skew.
-pub(super) fn report(given: &Given<'_, '_>, problems: &Diagnostics) {
+pub(super) fn check_kubelet_skew(given: &CheckInput<'_, '_>, problems: &Diagnostics) {
     let plane = &given.spec.control_plane;
     if given.strategy.entry.target == Target::Ignored || plane.to.minor <= plane.from.minor {
         return;
     }
     let policy = SkewPolicy::of(given.strategy.name(), given.plane.provider());
-    left_out_pools(given, policy, problems);
+    check_pools_not_upgraded(given, policy, problems);
     // The control plane goes first, so it is one minor version ahead before any worker is upgraded.
     let first_step = Version::new(plane.from.major, plane.from.minor + 1, 0);
     for (pool, group) in given.pools.iter().zip(&given.layout.pools) {
@@ -31,7 +31,7 @@ pub(super) fn report(given: &Given<'_, '_>, problems: &Diagnostics) {
             server.major,
             server.minor,
             policy.name(),
-            minor_versions(policy.limit(kubelet, server))
+            minor_versions(policy.max_minor_skew(kubelet, server))
         );
         let help = format!("upgrade node pool `{}` to {}.{} first", pool.spec.name, plane.from.major, plane.from.minor);
         problems.report(Problem::error(code::VALUE, message, given.cluster.target).help(help));
@@ -40,7 +40,7 @@ pub(super) fn report(given: &Given<'_, '_>, problems: &Diagnostics) {
 
 /// Reports the pools with workloads that stay at the old version, if only the platform's own policy forbids that. The
 /// simulation itself finds violations of Kubernetes' policy.
-fn left_out_pools(given: &Given<'_, '_>, policy: SkewPolicy, problems: &Diagnostics) {
+fn check_pools_not_upgraded(given: &CheckInput<'_, '_>, policy: SkewPolicy, problems: &Diagnostics) {
     let (from, to) = (given.spec.control_plane.from, given.spec.control_plane.to);
     if policy.allows(from, to) || !SkewPolicy::Kubernetes.allows(from, to) {
         return;
@@ -51,7 +51,7 @@ fn left_out_pools(given: &Given<'_, '_>, policy: SkewPolicy, problems: &Diagnost
              most {} older",
             pool.spec.name,
             policy.name(),
-            minor_versions(policy.limit(from, to))
+            minor_versions(policy.max_minor_skew(from, to))
         );
         let help = "upgrade the node pool too, or set `runs_apps = false` if it only hosts simulated clients";
         problems.report(Problem::error(code::VALUE, message, given.cluster.target).help(help));

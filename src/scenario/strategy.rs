@@ -1,9 +1,9 @@
 //! `[strategy]`: the upgrade strategy and its settings. Also applies `--strategy`, which replaces it.
 
-use super::context::{Lower, quoted};
+use super::context::{ReadContext, quoted};
 use super::hops::{self, Hops};
 use super::own::Own;
-use super::pool::ReadPool;
+use super::pool::ParsedPool;
 use crate::base::Span;
 use crate::config::printed::printed_value;
 use crate::config::{
@@ -12,7 +12,7 @@ use crate::config::{
 };
 use crate::strategy::catalog::{CATALOG, StrategyEntry};
 use crate::strategy::machinery::{Plan, Run, toml};
-use crate::strategy::objections::objections;
+use crate::strategy::setting_checks::check_settings;
 use crate::strategy::start::START;
 use crate::strategy::{Actor, Hops as Walk, own_plan};
 use crate::world::messages::reported::Goal;
@@ -53,11 +53,11 @@ impl Chosen {
     /// The strategy's actor in its initial state. It does not apply `[node_pool.strategy]` tables or
     /// `cluster.control_plane.managed`.
     pub fn actor(&self) -> Box<dyn Actor> {
-        self.for_each_goal(self.tool())
+        self.repeat_per_step(self.single_step_actor())
     }
 
     /// The actor for one upgrade step.
-    pub(super) fn tool(&self) -> Box<dyn Actor> {
+    pub(super) fn single_step_actor(&self) -> Box<dyn Actor> {
         match &self.plan {
             Some(plan) => Box::new(Run::new(plan.clone())),
             None => (self.entry.build)(&self.values),
@@ -65,24 +65,24 @@ impl Chosen {
     }
 
     /// Wraps an actor so that it runs once for each step of an upgrade across several minor versions.
-    pub(super) fn for_each_goal(&self, actor: Box<dyn Actor>) -> Box<dyn Actor> {
+    pub(super) fn repeat_per_step(&self, actor: Box<dyn Actor>) -> Box<dyn Actor> {
         if self.goals.is_empty() { actor } else { Box::new(Walk::new(actor, self.goals.clone())) }
     }
 }
 
 /// Reads `[strategy]`. After an error, returns the first built-in strategy as a placeholder.
-pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>, pools: &[ReadPool]) -> Chosen {
+pub(super) fn read(lower: &mut ReadContext<'_>, item: &Item<'_>, pools: &[ParsedPool]) -> Chosen {
     let first = || Chosen::plain(CATALOG[0]);
     let Some(mut reader) = item.table() else { return first() };
     let name_item = reader.required("name");
     let name = name_item.string();
-    let Some(entry) = name.and_then(|name| known(lower, name_item.place(), name)) else {
+    let Some(entry) = name.and_then(|name| lookup_strategy(lower, name_item.place(), name)) else {
         // The other keys cannot be validated without a known strategy.
         reader.abandon();
         return first();
     };
     let values = crate::config::read(entry.entry, &mut reader);
-    let stages = std::ptr::eq(entry, &own_plan::PLAN).then(|| reader.required(STAGES));
+    let stages = std::ptr::eq(entry, &own_plan::PLAN).then(|| reader.required(STAGES_KEY));
     lower.page.header("[strategy]");
     lower.page.line(&format!("name = {}", quoted(entry.entry.name)));
     let hops = hops::read(lower, &mut reader);
@@ -90,7 +90,7 @@ pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>, pools: &[ReadPool]) -
     lower.page.lines(&resolved(&values));
     let plan = stages.map(|stages| {
         if let Some(given) = stages.value() {
-            lower.page.line(&format!("{STAGES} = {}", printed_value(given)));
+            lower.page.line(&format!("{STAGES_KEY} = {}", printed_value(given)));
         }
         let pools: Vec<&str> = pools.iter().map(|pool| pool.spec.name.as_str()).collect();
         toml::plan(&values, &stages, &pools)
@@ -99,9 +99,9 @@ pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>, pools: &[ReadPool]) -
 }
 
 /// The key that holds the stages of a custom upgrade plan.
-const STAGES: &str = "stage";
+const STAGES_KEY: &str = "stage";
 
-pub(super) fn known(lower: &Lower<'_>, place: Place, name: &str) -> Option<&'static StrategyEntry> {
+pub(super) fn lookup_strategy(lower: &ReadContext<'_>, place: Place, name: &str) -> Option<&'static StrategyEntry> {
     match lower.own.find_strategy(name) {
         Ok(entry) => Some(entry),
         Err(unknown) => {
@@ -124,14 +124,14 @@ pub(super) fn known(lower: &Lower<'_>, place: Place, name: &str) -> Option<&'sta
 pub(super) fn replace(root: &mut Table, name: &str, own: &Own, (sources, problems): (&mut Sources, &Diagnostics)) {
     let argument = format!("strategy.name={}", quoted(name));
     let Some(change) = Override::parse(&argument, "--strategy", sources, problems) else { return };
-    let old = super::cloud::tool(root).map(str::to_owned);
+    let old = super::cloud::strategy_name(root).map(str::to_owned);
     super::pool_strategy::replace(root, old.as_deref(), name, problems);
     if let (Ok(entry), Some(ValueKind::Table(table))) =
         (own.find_strategy(name), root.get_mut("strategy").map(|value| &mut value.kind))
     {
         let all: Vec<&Entry> = own.all_strategies().map(|strategy| strategy.entry).collect();
         table.entries.retain(|(key, _)| {
-            let ignored = is_foreign(&key.name, entry.entry, &all);
+            let ignored = is_other_strategy_key(&key.name, entry.entry, &all);
             if ignored {
                 let message = format!("`strategy.{}` is ignored: strategy `{name}` has no such setting", key.name);
                 problems.report(Problem::warning(code::UNKNOWN_KEY, message, key.place));
@@ -154,7 +154,7 @@ fn drop_rejected(table: &mut Table, new: &'static Entry, problems: &Diagnostics)
     let mut reader = Reader::new(table, &unreported);
     let values = crate::config::read(new, &mut reader);
     reader.abandon();
-    for objection in objections(&values, 0).into_iter().filter(|objection| objection.severity == Severity::Error) {
+    for objection in check_settings(&values, 0).into_iter().filter(|objection| objection.severity == Severity::Error) {
         if let Some(place) = values.given(objection.key).filter(|place| source(*place) == own_source) {
             let message = format!("`strategy.{}` is ignored: {}", objection.key, objection.message);
             problems.report(Problem::warning(code::VALUE, message, place));
@@ -164,10 +164,10 @@ fn drop_rejected(table: &mut Table, new: &'static Entry, problems: &Diagnostics)
 }
 
 /// Whether `key` is a setting of other strategies only. A key that no strategy has is left for the parser to report.
-fn is_foreign(key: &str, own: &Entry, all: &[&Entry]) -> bool {
+fn is_other_strategy_key(key: &str, own: &Entry, all: &[&Entry]) -> bool {
     let has = |entry: &Entry| entry.settings.iter().any(|setting| setting.key == key);
-    let foreign = all.iter().any(|entry| has(entry)) || key == STAGES;
-    key != "name" && !has(own) && foreign && !(key == STAGES && own.name == own_plan::PLAN.entry.name)
+    let foreign = all.iter().any(|entry| has(entry)) || key == STAGES_KEY;
+    key != "name" && !has(own) && foreign && !(key == STAGES_KEY && own.name == own_plan::PLAN.entry.name)
 }
 
 #[cfg(test)]
@@ -177,15 +177,15 @@ mod tests {
 
     static SURGE: [Setting; 1] =
         [Setting { key: "surge", about: "", kind: Kind::Bool, default: "true", unit: "", source: "" }];
-    static WITH: Entry = Entry { name: "with", about: "", details: "", settings: &SURGE, sources: &[] };
-    static WITHOUT: Entry = Entry { name: "without", about: "", details: "", settings: &[], sources: &[] };
+    static WITH_SURGE: Entry = Entry { name: "with", about: "", details: "", settings: &SURGE, sources: &[] };
+    static WITHOUT_SURGE: Entry = Entry { name: "without", about: "", details: "", settings: &[], sources: &[] };
 
     #[test]
-    fn only_what_another_strategy_would_read_is_ignored() {
-        let all = [&WITH, &WITHOUT];
-        assert!(is_foreign("surge", &WITHOUT, &all));
-        assert!(!is_foreign("surge", &WITH, &all));
-        assert!(!is_foreign("surgee", &WITHOUT, &all), "a slip is the reader's to report");
-        assert!(!is_foreign("name", &WITHOUT, &all));
+    fn only_settings_of_other_strategies_are_ignored() {
+        let all = [&WITH_SURGE, &WITHOUT_SURGE];
+        assert!(is_other_strategy_key("surge", &WITHOUT_SURGE, &all));
+        assert!(!is_other_strategy_key("surge", &WITH_SURGE, &all));
+        assert!(!is_other_strategy_key("surgee", &WITHOUT_SURGE, &all), "a slip is the reader's to report");
+        assert!(!is_other_strategy_key("name", &WITHOUT_SURGE, &all));
     }
 }

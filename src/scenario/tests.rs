@@ -9,7 +9,7 @@ use crate::world::messages::fact::StepPhase;
 use crate::world::spec::{BudgetRule, Connections, Place, Spread};
 
 /// A minimal valid scenario. It ends inside `[app.web]`, so that tests can append keys and tables.
-const LEAST: &str = "\
+const MINIMAL_SCENARIO: &str = "\
 schema = 1
 [cluster]
 version = { from = \"1.27.1\", to = \"1.28.2\" }
@@ -22,25 +22,25 @@ count = 3
 replicas = 2
 ";
 
-fn with(more: &str) -> Result<Scenario, Refused> {
-    parse("plan.toml", &format!("{LEAST}{more}"), &[], None)
+fn parse_extended(more: &str) -> Result<Scenario, Refused> {
+    parse("plan.toml", &format!("{MINIMAL_SCENARIO}{more}"), &[], None)
 }
 
-fn sound(more: &str) -> Scenario {
-    with(more).unwrap_or_else(|refused| panic!("{refused}"))
+fn parse_valid(more: &str) -> Scenario {
+    parse_extended(more).unwrap_or_else(|refused| panic!("{refused}"))
 }
 
-fn refused(more: &str) -> String {
-    with(more).map(|_| ()).expect_err(more).to_string()
+fn parse_error(more: &str) -> String {
+    parse_extended(more).map(|_| ()).expect_err(more).to_string()
 }
 
-fn set(arguments: &[&str]) -> Result<Scenario, Refused> {
+fn parse_with_overrides(arguments: &[&str]) -> Result<Scenario, Refused> {
     let arguments: Vec<String> = arguments.iter().map(|text| (*text).to_owned()).collect();
-    parse("plan.toml", LEAST, &arguments, None)
+    parse("plan.toml", MINIMAL_SCENARIO, &arguments, None)
 }
 
 #[test]
-fn every_record_of_a_table_is_sound() {
+fn every_setting_definition_is_valid() {
     use super::section::Section;
     let sections: Vec<&Section> = [
         &plane_records::CONTROL_PLANE,
@@ -54,9 +54,9 @@ fn every_record_of_a_table_is_sound() {
         &rollout_records::ROLLOUT,
         &rollout_records::STATEFUL_ROLLOUT,
         &rollout_records::DAEMON_ROLLOUT,
-        &app_records::BUDGET,
+        &app_records::PDB,
         &app_records::VOLUME,
-        &traffic_records::GROUP,
+        &traffic_records::CLIENT_GROUP,
         &traffic_records::WAVE,
         &objective::OBJECTIVE,
         &objective::LIMITS,
@@ -77,7 +77,7 @@ fn every_record_of_a_table_is_sound() {
 }
 
 #[test]
-fn ten_mistakes_in_one_file_are_all_shown_where_they_are() {
+fn all_errors_in_a_file_are_reported_with_their_locations() {
     let text = "\
 schema = 1
 [cluster]
@@ -128,7 +128,7 @@ laws = [\"no-los\"]
 }
 
 #[test]
-fn a_value_that_cannot_be_read_draws_one_complaint() {
+fn invalid_value_causes_no_follow_on_errors() {
     let outside = "[app.web.traffic.new]\nfrom = \"outside\"\n";
     for (more, said) in [
         (format!("service = \"LoadBalanser\"\n{outside}"), "`app.web.service` cannot be \"LoadBalanser\""),
@@ -142,23 +142,23 @@ fn a_value_that_cannot_be_read_draws_one_complaint() {
             "`budget[0].apps` must be an array",
         ),
     ] {
-        let told = refused(&more);
+        let told = parse_error(&more);
         assert!(told.contains(said) && told.matches("error[").count() == 1, "{told}");
     }
 }
 
 #[test]
-fn forty_apps_with_the_same_mistake_are_one_complaint_with_forty_places() {
+fn same_error_in_many_workloads_is_reported_once_with_its_locations() {
     let apps: String = (0..40).map(|app| format!("[app.a{app}]\ngrace = \"{}\"\n", app + 10)).collect();
-    let said = format!("{:#}", with(&apps).map(|_| ()).expect_err("no unit"));
+    let said = format!("{:#}", parse_extended(&apps).map(|_| ()).expect_err("no unit"));
     assert_eq!(said.matches("error[").count(), 1, "{said}");
     assert!(said.contains("also on lines 14, 16, 18, 20, 22, 24, 26, 28 and 31 more"), "{said}");
 }
 
 #[test]
-fn cpu_and_memory_are_read_as_kubernetes_writes_them_and_a_doubtful_number_names_its_unit() {
+fn cpu_and_memory_accept_quantities_and_warn_about_tiny_unitless_numbers() {
     let asked = |cpu: &str, memory: &str| {
-        let plan = sound(&format!("cpu = {cpu}\nmemory = {memory}\n"));
+        let plan = parse_valid(&format!("cpu = {cpu}\nmemory = {memory}\n"));
         let app = &plan.spec.apps[AppId(0)];
         (app.cpu, app.memory, plan.warnings.count())
     };
@@ -166,21 +166,21 @@ fn cpu_and_memory_are_read_as_kubernetes_writes_them_and_a_doubtful_number_names
     assert_eq!(asked("\"0.5\"", "\"128974848\""), (500, 123, 0));
     assert_eq!(asked("0.5", "256"), (500, 256, 0));
     assert_eq!(asked("1", "1"), (1, 1, 2));
-    let told = sound("cpu = 1\n").warnings.to_string();
+    let told = parse_valid("cpu = 1\n").warnings.to_string();
     assert!(
         told.contains("is 1 without a unit, so it is read as millicores")
             && told.contains("write \"1\" for whole cores"),
         "{told}"
     );
-    assert!(refused("cpu = \"much\"\n").contains("or a quantity such as \"500m\" or \"0.5\""));
+    assert!(parse_error("cpu = \"much\"\n").contains("or a quantity such as \"500m\" or \"0.5\""));
 }
 
 #[test]
-fn a_scenario_without_a_name_gets_one_of_its_file_that_reads_back() {
+fn default_scenario_name_is_a_valid_label_from_the_file_name() {
     for (file, name) in
         [("my_plan.toml", "my-plan"), ("Upgrade_1.31.toml", "upgrade-1-31"), ("\u{8a08}.toml", "scenario")]
     {
-        let plan = parse(file, LEAST, &[], None).expect("sound");
+        let plan = parse(file, MINIMAL_SCENARIO, &[], None).expect("sound");
         assert_eq!(plan.name, name);
         let again = parse("scenario.toml", &document(&plan), &[], None).expect("what is written reads back");
         assert_eq!(again.name, name);
@@ -188,33 +188,41 @@ fn a_scenario_without_a_name_gets_one_of_its_file_that_reads_back() {
 }
 
 #[test]
-fn the_hash_goes_by_meaning_not_by_spelling() {
-    let plain = sound("").hash;
+fn scenario_hash_ignores_formatting_and_key_order() {
+    let plain = parse_valid("").hash;
     assert_eq!(plain.len(), 32);
-    let windows = parse("plan.toml", &LEAST.replace('\n', "\r\n"), &[], None).expect("sound");
-    let comments =
-        parse("plan.toml", &LEAST.replace("[strategy]", "# why\n[strategy] # what"), &[], None).expect("sound");
-    let order = LEAST.replace("replicas = 2\n", "").replace("schema = 1\n", "schema = 1\napp.web.replicas = 2\n");
+    let windows = parse("plan.toml", &MINIMAL_SCENARIO.replace('\n', "\r\n"), &[], None).expect("sound");
+    let comments = parse("plan.toml", &MINIMAL_SCENARIO.replace("[strategy]", "# why\n[strategy] # what"), &[], None)
+        .expect("sound");
+    let order =
+        MINIMAL_SCENARIO.replace("replicas = 2\n", "").replace("schema = 1\n", "schema = 1\napp.web.replicas = 2\n");
     let order = parse("other.toml", &order.replace("[app.web]\n", ""), &[], None).expect("sound");
     assert_eq!((&windows.hash, &comments.hash, &order.hash), (&plain, &plain, &plain));
-    assert_eq!(set(&["app.web.replicas=2"]).expect("sound").hash, plain, "an override that changes nothing");
-    assert_ne!(set(&["app.web.replicas=3"]).expect("sound").hash, plain);
-    let word = sound("[cluster.control_plane]\nload_balancer = \"nlb\"\n").hash;
-    assert_eq!(sound("[cluster.control_plane.load_balancer]\npreset = \"nlb\"\n").hash, word);
+    assert_eq!(
+        parse_with_overrides(&["app.web.replicas=2"]).expect("sound").hash,
+        plain,
+        "an override that changes nothing"
+    );
+    assert_ne!(parse_with_overrides(&["app.web.replicas=3"]).expect("sound").hash, plain);
+    let word = parse_valid("[cluster.control_plane]\nload_balancer = \"nlb\"\n").hash;
+    assert_eq!(parse_valid("[cluster.control_plane.load_balancer]\npreset = \"nlb\"\n").hash, word);
 }
 
 #[test]
-fn caps_name_themselves_and_cost_nothing() {
-    let said = set(&["node_pool.workers.count=1000000"]).expect_err("too many").to_string();
+fn size_limit_errors_name_the_exceeded_limit() {
+    let said = parse_with_overrides(&["node_pool.workers.count=1000000"]).expect_err("too many").to_string();
     assert!(said.contains("the scenario has 1000003 nodes, but the limit is 100000 (`MAX_NODES`)"), "{said}");
     assert!(said.starts_with("--set #1:1:25: error"), "{said}");
-    let said = set(&["app.web.replicas=4000000000"]).expect_err("too many").to_string();
+    let said = parse_with_overrides(&["app.web.replicas=4000000000"]).expect_err("too many").to_string();
     assert!(said.contains("the scenario has 4000000000 pods, but the limit is 3000000 (`MAX_PODS`)"), "{said}");
-    assert_eq!(set(&["node_pool.workers.count=99997"]).map(|_| ()).map_err(|refused| refused.to_string()), Ok(()));
+    assert_eq!(
+        parse_with_overrides(&["node_pool.workers.count=99997"]).map(|_| ()).map_err(|refused| refused.to_string()),
+        Ok(())
+    );
 }
 
 #[test]
-fn what_does_not_go_together_is_refused() {
+fn inconsistent_settings_are_rejected() {
     for (more, said) in [
         (
             "cpu = 5000\n",
@@ -252,14 +260,14 @@ fn what_does_not_go_together_is_refused() {
             "is not later than the previous one",
         ),
     ] {
-        let found = refused(more);
+        let found = parse_error(more);
         assert!(found.contains(said), "{more}: {found}");
         assert_eq!(found.matches(": error[").count(), 1, "{more}: {found}");
     }
 }
 
 #[test]
-fn what_may_not_be_meant_is_a_warning() {
+fn suspicious_settings_produce_warnings() {
     for (more, said) in [
         ("pre_stop = \"30s\"\n", "the preStop hook of `web` sleeps 30s, but the termination grace period is only 30s"),
         ("max_skew = 2\n", "`max_skew` has no effect"),
@@ -272,52 +280,58 @@ fn what_may_not_be_meant_is_a_warning() {
             "the clients run in node pool `workers`, which is being upgraded",
         ),
     ] {
-        let warnings = sound(more).warnings.to_string();
+        let warnings = parse_valid(more).warnings.to_string();
         assert!(warnings.contains(said) && warnings.contains("plan.toml:"), "{more}: {warnings}");
     }
-    let same = set(&["cluster.version.to=\"1.27.1\""]).expect("allowed").warnings.to_string();
+    let same = parse_with_overrides(&["cluster.version.to=\"1.27.1\""]).expect("allowed").warnings.to_string();
     assert!(same.starts_with("--set #1:1:20: warning[E0202]: the cluster is already at 1.27.1"), "{same}");
-    assert!(sound("").warnings.is_empty());
+    assert!(parse_valid("").warnings.is_empty());
 }
 
 #[test]
-fn users_who_could_reach_nothing_from_the_start_are_pointed_out() {
+fn workload_that_clients_can_never_reach_is_reported() {
     let nowhere = ["app.web.service=\"LoadBalancer\"", "node_pool.workers.in_load_balancer=false"];
-    let said = set(&nowhere).expect_err("no target").to_string();
+    let said = parse_with_overrides(&nowhere).expect_err("no target").to_string();
     assert!(said.contains("the load balancer of workload `web` has no target nodes"), "{said}");
-    assert!(set(&[nowhere[0], nowhere[1], "app.web.load_balancer=\"nlb-ip\""]).is_ok(), "it sends to pods");
+    assert!(
+        parse_with_overrides(&[nowhere[0], nowhere[1], "app.web.load_balancer=\"nlb-ip\""]).is_ok(),
+        "it sends to pods"
+    );
     let empty = ["app.web.replicas=0", "app.web.traffic.x={ from = \"pool:workers\" }"];
-    let warnings = set(&empty).expect("it may be meant").warnings.to_string();
+    let warnings = parse_with_overrides(&empty).expect("it may be meant").warnings.to_string();
     assert!(warnings.contains("`web` has 0 replicas: every request to it fails"), "{warnings}");
 }
 
 #[test]
-fn an_empty_file_says_what_is_missing() {
+fn empty_file_reports_the_missing_required_keys() {
     let said = parse("plan.toml", "", &[], None).expect_err("empty").to_string();
     for key in ["`schema` is missing", "`cluster` is missing", "`strategy` is missing"] {
         assert!(said.contains(key), "{said}");
     }
-    let said =
-        parse("plan.toml", &LEAST.replace("schema = 1", "schema = 2"), &[], None).expect_err("newer").to_string();
+    let said = parse("plan.toml", &MINIMAL_SCENARIO.replace("schema = 1", "schema = 2"), &[], None)
+        .expect_err("newer")
+        .to_string();
     assert!(said.starts_with("plan.toml:1:10: error[E0202]: `schema` must be"), "{said}");
 }
 
 #[test]
-fn etcd_and_its_pre_vote_follow_the_version() {
-    let spec = sound("").spec;
+fn etcd_version_and_pre_vote_default_from_the_kubernetes_version() {
+    let spec = parse_valid("").spec;
     assert_eq!(spec.control_plane.etcd.from.to_string(), "3.5.7");
     assert_eq!(spec.control_plane.etcd.to.to_string(), "3.5.9");
     assert_eq!(spec.control_plane.etcd.pre_vote, None);
-    let given = sound("[cluster.etcd]\nversion = { from = \"3.4.13\" }\npre_vote = false\n").spec;
+    let given = parse_valid("[cluster.etcd]\nversion = { from = \"3.4.13\" }\npre_vote = false\n").spec;
     assert_eq!((given.control_plane.etcd.from.minor, given.control_plane.etcd.to.minor), (4, 5));
     assert_eq!(given.control_plane.etcd.pre_vote, Some(false));
-    let odd = set(&["cluster.version.from=\"1.99.0\"", "cluster.version.to=\"1.99.0\""]).expect("allowed").spec;
+    let odd = parse_with_overrides(&["cluster.version.from=\"1.99.0\"", "cluster.version.to=\"1.99.0\""])
+        .expect("allowed")
+        .spec;
     assert_eq!(odd.control_plane.etcd.from.to_string(), "3.6.5", "the newest known");
 }
 
 #[test]
-fn groups_budgets_and_options_are_read_as_they_are_written() {
-    let spec = sound(
+fn client_groups_pdbs_and_workload_options_are_parsed() {
+    let spec = parse_valid(
         "spread = \"zones\"\nmax_skew = 2\nservice = \"LoadBalancer\"\nload_balancer = \"nlb-ip\"\npool = \"workers\"\n\
          concurrency = 8\nrestart_at = \"2m\"\n\
          [app.api]\n[app.api.traffic.streams]\nfrom = \"app:web\"\nconnections = \"stream\"\nstreams = 7\n\
@@ -342,18 +356,18 @@ fn groups_budgets_and_options_are_read_as_they_are_written() {
 }
 
 #[test]
-fn a_bound_on_losses_alone_leaves_exposure_free_and_one_on_exposure_changes_nothing_else() {
-    let zero = sound("").objective;
+fn max_lost_alone_lifts_max_exposed_but_not_the_reverse() {
+    let zero = parse_valid("").objective;
     assert_eq!((zero.max_lost, zero.max_exposed, zero.quorum_breaks), (Some(0), Some(Span::ZERO), Some(0)));
     assert!(
         zero.laws.contains(&"version-skew")
             && zero.laws.contains(&"budget")
             && zero.completion == Completion::MustComplete
     );
-    let lost = sound("[objective]\nmax_lost = 5\n").objective;
+    let lost = parse_valid("[objective]\nmax_lost = 5\n").objective;
     assert_eq!((lost.max_lost, lost.max_exposed), (Some(5), None));
     let exposed =
-        sound("[objective]\nmax_exposed = \"3s\"\ncompletion = \"may-stop-safely\"\nlaws = [\"no-exposure\"]\n");
+        parse_valid("[objective]\nmax_exposed = \"3s\"\ncompletion = \"may-stop-safely\"\nlaws = [\"no-exposure\"]\n");
     assert_eq!((exposed.objective.max_lost, exposed.objective.max_exposed), (Some(0), Some(Span::secs(3))));
     assert!(exposed.objective.laws.contains(&"no-exposure") && !exposed.objective.laws.contains(&"budget"));
     let again = parse("again.toml", resolved(&exposed), &[], None).expect("sound");
@@ -361,19 +375,22 @@ fn a_bound_on_losses_alone_leaves_exposure_free_and_one_on_exposure_changes_noth
 }
 
 /// A `[[fault]]` table with these lines.
-fn fault(lines: &str) -> String {
+fn fault_table(lines: &str) -> String {
     format!("[[fault]]\n{lines}")
 }
 
 #[test]
-fn faults_aim_at_labels_and_roles_at_times_and_phases() {
-    let scenario = sound(
+fn fault_targets_and_triggers_are_parsed() {
+    let scenario = parse_valid(
         &[
-            fault("kind = \"node-power-off\"\ntarget = \"workers-3\"\nat = \"5m\"\nlasting = \"never\"\n"),
-            fault("kind = \"etcd-member-stop\"\ntarget = \"etcd-leader\"\nat = \"master-2:transition\"\noffset = \"3s\"\nsignal = \"term\"\n"),
-            fault("kind = \"pod-delete\"\ntarget = \"web-1\"\nat = \"workers:gate\"\n"),
-            fault("kind = \"api-cut\"\nfrom_etcd = true\nat = \"90s\"\noffset = \"1s\"\n"),
-            fault("kind = \"kubelet-restart\"\ntarget = \"master-1\"\nat = \"0s\"\n"),
+            fault_table("kind = \"node-power-off\"\ntarget = \"workers-3\"\nat = \"5m\"\nlasting = \"never\"\n"),
+            fault_table(
+                "kind = \"etcd-member-stop\"\ntarget = \"etcd-leader\"\nat = \"master-2:transition\"\n\
+                offset = \"3s\"\nsignal = \"term\"\n",
+            ),
+            fault_table("kind = \"pod-delete\"\ntarget = \"web-1\"\nat = \"workers:gate\"\n"),
+            fault_table("kind = \"api-cut\"\nfrom_etcd = true\nat = \"90s\"\noffset = \"1s\"\n"),
+            fault_table("kind = \"kubelet-restart\"\ntarget = \"master-1\"\nat = \"0s\"\n"),
         ]
         .concat(),
     );
@@ -396,7 +413,7 @@ fn faults_aim_at_labels_and_roles_at_times_and_phases() {
 }
 
 #[test]
-fn a_fault_that_hits_nothing_is_refused_with_what_was_meant() {
+fn invalid_fault_is_rejected_with_a_suggestion() {
     for (lines, said) in [
         ("kind = \"node-poweroff\"\ntarget = \"workers-1\"\nat = \"1m\"\n", "did you mean `node-power-off`?"),
         ("kind = \"node-power-off\"\ntarget = \"worker-1\"\nat = \"1m\"\n", "did you mean `workers-1`?"),
@@ -417,15 +434,15 @@ fn a_fault_that_hits_nothing_is_refused_with_what_was_meant() {
         ("kind = \"api-cut\"\nat = \"1m\"\ntarget = \"web-0\"\n", "unknown key `target`"),
         ("kind = \"pod-crash\"\ntarget = \"web-0\"\n", "`fault[0].at` is missing"),
     ] {
-        let found = refused(&fault(lines));
+        let found = parse_error(&fault_table(lines));
         assert!(found.contains(said), "{lines}: {found}");
         assert_eq!(found.matches(": error[").count(), 1, "{lines}: {found}");
     }
 }
 
 #[test]
-fn overrides_reach_faults_pools_and_presets() {
-    let scenario = set(&[
+fn overrides_apply_to_faults_node_pools_and_presets() {
+    let scenario = parse_with_overrides(&[
         "cluster.control_plane.machine.closes_sockets=false",
         "node_pool.workers.machine.boot={ fixed = \"1m\" }",
         "node_pool.workers.machine.boot.uniform=[\"1s\", \"2s\"]",

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::app::ReadApp;
-use super::context::{Lower, quoted};
-use super::pool::ReadPool;
-use super::section::{Fields, reference};
-use super::traffic_records::{GROUP, WAVE};
+use super::app::ParsedApp;
+use super::context::{ReadContext, quoted};
+use super::pool::ParsedPool;
+use super::section::{Fields, resolve_name};
+use super::traffic_records::{CLIENT_GROUP, WAVE};
 use crate::base::{Id, Ratio};
 use crate::config::printed::{printed_key, printed_value};
 use crate::config::quantity::is_label;
@@ -15,7 +15,7 @@ use crate::world::ids::{AppId, PoolId};
 use crate::world::spec::{AppSpec, Arrivals, Connections, GroupSpec, Place, RateStep, ServiceKind, Settling, Wave};
 
 /// Reads the client groups of all workloads, in workload order and then in file order.
-pub(super) fn groups(lower: &mut Lower<'_>, apps: &[ReadApp<'_>], pools: &[ReadPool]) -> Vec<GroupSpec> {
+pub(super) fn read_groups(lower: &mut ReadContext<'_>, apps: &[ParsedApp<'_>], pools: &[ParsedPool]) -> Vec<GroupSpec> {
     let mut groups = Vec::new();
     let ids = &apps.iter().enumerate().map(|(index, app)| (app.spec.name.as_str(), AppId::from_index(index))).collect();
     for (index, app) in apps.iter().enumerate() {
@@ -28,39 +28,44 @@ pub(super) fn groups(lower: &mut Lower<'_>, apps: &[ReadApp<'_>], pools: &[ReadP
             }
             let Some(reader) = item.table() else { continue };
             lower.page.header(&format!("[{}.traffic.{}]", app.header, printed_key(&key.name)));
-            let known = Known { app: AppId::from_index(index), apps, ids, pools };
-            groups.push(group(lower, key.name.clone(), reader, &known));
+            let known = NameScope { app: AppId::from_index(index), apps, ids, pools };
+            groups.push(read_group(lower, key.name.clone(), reader, &known));
         }
     }
     groups
 }
 
 /// The workload that a client group sends to, and the workloads and node pools that its table may name.
-struct Known<'k, 'a> {
+struct NameScope<'k, 'a> {
     app: AppId,
-    apps: &'k [ReadApp<'a>],
+    apps: &'k [ParsedApp<'a>],
     /// The workloads by name.
     ids: &'k BTreeMap<&'k str, AppId>,
-    pools: &'k [ReadPool],
+    pools: &'k [ParsedPool],
 }
 
-impl Known<'_, '_> {
+impl NameScope<'_, '_> {
     /// Resolves the name of a workload, or reports that there is none.
     fn workload(&self, name: &str, item: &Item<'_>, problems: &Diagnostics) -> Option<AppId> {
         let names = self.apps.iter().map(|app| app.spec.name.as_str());
         self.ids
             .get(name)
             .copied()
-            .or_else(|| reference(problems, item, name, "workload", names).map(AppId::from_index))
+            .or_else(|| resolve_name(problems, item, name, "workload", names).map(AppId::from_index))
     }
 }
 
-fn group(lower: &mut Lower<'_>, name: String, mut reader: Reader<'_>, known: &Known<'_, '_>) -> GroupSpec {
+fn read_group(
+    lower: &mut ReadContext<'_>,
+    name: String,
+    mut reader: Reader<'_>,
+    known: &NameScope<'_, '_>,
+) -> GroupSpec {
     let from = reader.required("from");
-    let via = via(lower, &reader.optional("via"), known);
-    let place = place(lower, &from, via, known).unwrap_or(Place::Outside);
-    let fields = Fields::read(&GROUP, &mut reader);
-    let steps = steps(lower, &reader.optional("steps"));
+    let via = read_via(lower, &reader.optional("via"), known);
+    let place = read_client_location(lower, &from, via, known).unwrap_or(Place::Outside);
+    let fields = Fields::read(&CLIENT_GROUP, &mut reader);
+    let steps = read_steps(lower, &reader.optional("steps"));
     let wave = reader.optional("wave");
     reader.finish();
     if via.is_some() && fields.values.choice("connections") == "stream" {
@@ -68,13 +73,17 @@ fn group(lower: &mut Lower<'_>, name: String, mut reader: Reader<'_>, known: &Kn
         lower.problems.report(Problem::error(code::VALUE, message, from.place()));
     }
     lower.page.lines(&fields.lines());
-    let wave = wave_of(lower, &wave);
+    let wave = read_wave(lower, &wave);
     let values = &fields.values;
     GroupSpec {
         name,
         app: known.app,
         via,
-        connections: as_sent_on(connections(values), place, &known.apps[via.unwrap_or(known.app).index()].spec),
+        connections: effective_connections(
+            connections(values),
+            place,
+            &known.apps[via.unwrap_or(known.app).index()].spec,
+        ),
         place,
         rate: values.rate("rps"),
         steps,
@@ -106,7 +115,7 @@ fn connections(values: &Values) -> Connections {
 
 /// The connection mode that the workload sees. A layer 7 load balancer picks a target per request, so external
 /// keep-alive clients behave like new connections. Streams stay on their pod.
-fn as_sent_on(connections: Connections, place: Place, asked: &AppSpec) -> Connections {
+fn effective_connections(connections: Connections, place: Place, asked: &AppSpec) -> Connections {
     let per_request = asked.balancer.as_ref().is_some_and(|balancer| balancer.per_request);
     match connections {
         Connections::KeptAlive { .. } | Connections::LastUsed if per_request && place == Place::Outside => {
@@ -119,7 +128,7 @@ fn as_sent_on(connections: Connections, place: Place, asked: &AppSpec) -> Connec
 }
 
 /// Reads `via`: the workload that proxies the requests, such as an ingress controller.
-fn via(lower: &mut Lower<'_>, item: &Item<'_>, known: &Known<'_, '_>) -> Option<AppId> {
+fn read_via(lower: &mut ReadContext<'_>, item: &Item<'_>, known: &NameScope<'_, '_>) -> Option<AppId> {
     let name = item.string()?;
     lower.page.line(&format!("via = {}", quoted(name)));
     let via = known.workload(name, item, lower.problems)?;
@@ -137,14 +146,19 @@ fn via(lower: &mut Lower<'_>, item: &Item<'_>, known: &Known<'_, '_>) -> Option<
 }
 
 /// Reads `from`, which says where the clients run: `pool:NAME`, `app:NAME` or `outside`.
-fn place(lower: &mut Lower<'_>, item: &Item<'_>, via: Option<AppId>, known: &Known<'_, '_>) -> Option<Place> {
+fn read_client_location(
+    lower: &mut ReadContext<'_>,
+    item: &Item<'_>,
+    via: Option<AppId>,
+    known: &NameScope<'_, '_>,
+) -> Option<Place> {
     let text = item.string()?;
     lower.page.line(&format!("from = {}", quoted(text)));
     let problems = lower.problems;
     match text.split_once(':') {
         Some(("pool", name)) => {
             let names = known.pools.iter().map(|pool| pool.spec.name.as_str());
-            let pool = PoolId::from_index(reference(problems, item, name, "node pool", names)?);
+            let pool = PoolId::from_index(resolve_name(problems, item, name, "node pool", names)?);
             let spec = &known.pools[pool.index()].spec;
             if spec.upgrade {
                 let message = format!(
@@ -174,7 +188,7 @@ fn place(lower: &mut Lower<'_>, item: &Item<'_>, via: Option<AppId>, known: &Kno
     }
 }
 
-fn steps(lower: &mut Lower<'_>, item: &Item<'_>) -> Vec<RateStep> {
+fn read_steps(lower: &mut ReadContext<'_>, item: &Item<'_>) -> Vec<RateStep> {
     let mut steps: Vec<RateStep> = Vec::new();
     for mut reader in item.tables() {
         let at = reader.required("at");
@@ -195,13 +209,13 @@ fn steps(lower: &mut Lower<'_>, item: &Item<'_>) -> Vec<RateStep> {
     steps
 }
 
-fn wave_of(lower: &mut Lower<'_>, item: &Item<'_>) -> Option<Wave> {
+fn read_wave(lower: &mut ReadContext<'_>, item: &Item<'_>) -> Option<Wave> {
     if !item.is_given() || (item.is_string() && item.string() == Some("none")) {
         let comment = if item.is_given() { "" } else { "  # default: rollproof's choice: a constant request rate" };
         lower.page.line(&format!("wave = \"none\"{comment}"));
         return None;
     }
-    let fields = Fields::within(&WAVE, item);
+    let fields = Fields::read_or_defaults(&WAVE, item);
     let wave = Wave { period: fields.values.span("period"), amplitude: fields.values.ratio("amplitude") };
     let header = item.path().to_owned();
     lower.page.table(&format!("[{header}]"), &fields.lines());

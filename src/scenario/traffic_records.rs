@@ -1,20 +1,20 @@
 //! Setting definitions for `[app.NAME.traffic.NAME]`, a group of clients.
 
 use super::record::{count, flag, period, setting, span, table};
-use super::section::{Optional, Section};
+use super::section::{OptionalSetting, Section};
 use crate::config::{Kind, Setting};
 
 /// The settings of `[app.NAME.traffic.NAME]`, except `from`, `via`, `steps` and `wave`.
-pub(super) static GROUP: Section = Section {
+pub(super) static CLIENT_GROUP: Section = Section {
     entry: &table(
         "traffic",
         "A group of identical clients that send requests to the workload.",
         &GROUP_SETTINGS,
-        &[OURS],
+        &[SIMPLEST_DEFAULT],
     ),
     optionals: &[&RETRY_BUDGET],
 };
-const OURS: &str = "rollproof's choice: clients default to the simplest behaviour";
+const SIMPLEST_DEFAULT: &str = "rollproof's choice: clients default to the simplest behaviour";
 static GROUP_SETTINGS: [Setting; 11] = [
     setting(
         "connections",
@@ -22,7 +22,7 @@ static GROUP_SETTINGS: [Setting; 11] = [
         "\"new\"",
         "How clients connect. `new`: one connection per request; `kept-alive`: a pool of keep-alive connections; \
          `stream`: long-lived streams.",
-        OURS,
+        SIMPLEST_DEFAULT,
     ),
     setting(
         "pool",
@@ -31,7 +31,7 @@ static GROUP_SETTINGS: [Setting; 11] = [
         "How clients reuse keep-alive connections. `fixed`: each request uses any of `pool_size` connections; \
          `last-used`: the pool grows on demand and each request uses the most recently used idle connection (Go \
          net/http, Apache HttpAsyncClient).",
-        OURS,
+        SIMPLEST_DEFAULT,
     ),
     count(
         ("pool_size", "connections"),
@@ -45,14 +45,14 @@ static GROUP_SETTINGS: [Setting; 11] = [
         (1, 1_000_000),
         "10",
         "Total number of streams that the client group keeps open, with `connections = \"stream\"`.",
-        OURS,
+        SIMPLEST_DEFAULT,
     ),
     setting(
         "rps",
         Kind::Rate,
         "10",
         "Total requests per second that the client group sends at the start of the run.",
-        OURS,
+        SIMPLEST_DEFAULT,
     ),
     setting(
         "arrivals",
@@ -68,7 +68,13 @@ static GROUP_SETTINGS: [Setting; 11] = [
         "rollproof's choice: the client timeout is 5 s, because Go's HTTP client has no default and callers \
          typically set a few seconds",
     ),
-    count(("retries", "tries"), (0, 100), "0", "Maximum number of times that a client retries a failed request.", OURS),
+    count(
+        ("retries", "tries"),
+        (0, 100),
+        "0",
+        "Maximum number of times that a client retries a failed request.",
+        SIMPLEST_DEFAULT,
+    ),
     span(
         "retry_backoff",
         "\"100ms\"",
@@ -92,8 +98,8 @@ static GROUP_SETTINGS: [Setting; 11] = [
          gives the same distribution",
     ),
 ];
-static RETRY_BUDGET: Optional = Optional {
-    entry: table("retry-budget", Optional::ABOUT, &RETRY_BUDGET_SETTING, &[OURS]),
+static RETRY_BUDGET: OptionalSetting = OptionalSetting {
+    entry: table("retry-budget", OptionalSetting::ABOUT, &RETRY_BUDGET_SETTING, &[SIMPLEST_DEFAULT]),
     word: "none",
     absent: true,
 };
@@ -111,7 +117,7 @@ pub(super) static WAVE: Section = Section {
         "wave",
         "A periodic variation of the request rate, such as a daily traffic cycle.",
         &WAVE_SETTINGS,
-        &[OURS],
+        &[SIMPLEST_DEFAULT],
     ),
     optionals: &[],
 };
@@ -127,6 +133,6 @@ static WAVE_SETTINGS: [Setting; 2] = [
         Kind::Ratio,
         "0.5",
         "How far the request rate rises above and falls below the base rate, as a fraction of the base rate.",
-        OURS,
+        SIMPLEST_DEFAULT,
     ),
 ];

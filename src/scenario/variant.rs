@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
 
-use super::context::Lower;
+use super::context::ReadContext;
 use super::strategy;
 use crate::config::printed::{printed_key, printed_value};
 use crate::config::{Item, Key, Override, Place, Problem, Table, Value, ValueKind, code};
@@ -17,7 +17,7 @@ const NAME_MAX: usize = 80;
 const FIXED_KEYS: [&str; 2] = ["schema", VARIANT];
 
 /// One `[[variant]]` table.
-pub(super) struct Named {
+pub(super) struct VariantTable {
     pub(super) name: String,
     /// The strategy that the variant selects, and the location of its name.
     pub(super) strategy: Option<(String, Place)>,
@@ -35,8 +35,8 @@ pub(super) struct Change {
 }
 
 /// Validates the `[[variant]]` names and strategies. The other keys are validated when a variant is built.
-pub(super) fn check(lower: &mut Lower<'_>, item: &Item<'_>) {
-    lower.page.given(VARIANT, item);
+pub(super) fn check(lower: &mut ReadContext<'_>, item: &Item<'_>) {
+    lower.page.line_if_set(VARIANT, item);
     let mut seen: BTreeMap<&str, Place> = BTreeMap::new();
     for mut reader in item.tables() {
         let name_item = reader.required("name");
@@ -46,7 +46,7 @@ pub(super) fn check(lower: &mut Lower<'_>, item: &Item<'_>) {
                 lower.problems.report(problem.help("remove this key from the variant"));
             }
             if let Some((name, place)) = value.value().filter(|_| key.name == "strategy").and_then(strategy_name) {
-                strategy::known(lower, place, name);
+                strategy::lookup_strategy(lower, place, name);
             }
         }
         reader.finish();
@@ -70,13 +70,13 @@ fn strategy_name(value: &Value) -> Option<(&str, Place)> {
 }
 
 /// Removes the variants from a valid scenario's table and returns them.
-pub(super) fn take(root: &mut Table) -> Vec<Named> {
+pub(super) fn take(root: &mut Table) -> Vec<VariantTable> {
     let Some(at) = root.entries.iter().position(|(key, _)| key.name == VARIANT) else { return Vec::new() };
     let ValueKind::Array(items) = root.entries.remove(at).1.kind else { return Vec::new() };
-    items.iter().filter_map(named).collect()
+    items.iter().filter_map(parse_variant).collect()
 }
 
-fn named(item: &Value) -> Option<Named> {
+fn parse_variant(item: &Value) -> Option<VariantTable> {
     let ValueKind::Table(table) = &item.kind else { return None };
     let ValueKind::String(name) = &table.get("name")?.kind else { return None };
     let strategy = table.get("strategy").and_then(strategy_name).map(|(name, place)| (name.to_owned(), place));
@@ -88,13 +88,13 @@ fn named(item: &Value) -> Option<Named> {
             let segment = |name: &&str| if name.contains('*') { (*name).to_owned() } else { printed_key(name) };
             let path: Vec<String> = path.iter().map(segment).collect();
             changes.push(Change {
-                apply: Override::at(keys, value.clone()),
+                apply: Override::from_keys(keys, value.clone()),
                 text: format!("{}={}", path.join("."), printed_value(value)),
                 place: keys.last().map_or(value.place, |key| key.place),
             });
         }
     });
-    Some(Named { name: name.clone(), strategy, changes })
+    Some(VariantTable { name: name.clone(), strategy, changes })
 }
 
 /// Visits every value that is not a table with keys. Tables are thus merged key by key, and arrays are replaced.

@@ -1,9 +1,9 @@
 //! `[[webhook]]`: admission webhooks that are served by the pods of a workload.
 
-use super::app::ReadApp;
-use super::context::{Lower, quoted};
+use super::app::ParsedApp;
+use super::context::{ReadContext, quoted};
 use super::record::{setting, table};
-use super::section::{Fields, Section, reference};
+use super::section::{Fields, Section, resolve_name};
 use crate::base::{Id, Span};
 use crate::config::printed::printed_value;
 use crate::config::{Item, Kind, Problem, Reader, Setting, code};
@@ -16,11 +16,11 @@ pub(super) static WEBHOOK: Section = Section {
         "webhook",
         "An admission webhook that is served by the pods of a workload.",
         &WEBHOOK_SETTINGS,
-        &[V1],
+        &[ADMISSION_SOURCE],
     ),
     optionals: &[],
 };
-const V1: &str = "kubernetes pkg/apis/admissionregistration/v1/defaults.go";
+const ADMISSION_SOURCE: &str = "kubernetes pkg/apis/admissionregistration/v1/defaults.go";
 static WEBHOOK_SETTINGS: [Setting; 3] = [
     setting(
         "type",
@@ -36,14 +36,14 @@ static WEBHOOK_SETTINGS: [Setting; 3] = [
         "\"Fail\"",
         "Whether an API request is rejected (`Fail`) or admitted (`Ignore`) when the webhook does not respond \
          (failurePolicy).",
-        V1,
+        ADMISSION_SOURCE,
     ),
     setting(
         "timeout",
         Kind::Duration { min: Span::secs(1), max: Span::secs(30) },
         "\"10s\"",
         "How long the API server waits for the webhook to respond (timeoutSeconds).",
-        V1,
+        ADMISSION_SOURCE,
     ),
 ];
 
@@ -69,28 +69,28 @@ const RESOURCES: [&str; 16] = [
 ];
 
 /// Reads all `[[webhook]]` tables.
-pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>, apps: &[ReadApp<'_>]) -> Vec<WebhookSpec> {
+pub(super) fn read(lower: &mut ReadContext<'_>, item: &Item<'_>, apps: &[ParsedApp<'_>]) -> Vec<WebhookSpec> {
     let mut webhooks: Vec<WebhookSpec> = Vec::new();
     for reader in item.tables() {
-        webhooks.extend(one(lower, reader, apps, &webhooks));
+        webhooks.extend(read_webhook(lower, reader, apps, &webhooks));
     }
     webhooks
 }
 
-fn one(
-    lower: &mut Lower<'_>,
+fn read_webhook(
+    lower: &mut ReadContext<'_>,
     mut reader: Reader<'_>,
-    apps: &[ReadApp<'_>],
+    apps: &[ParsedApp<'_>],
     before: &[WebhookSpec],
 ) -> Option<WebhookSpec> {
     let (name_item, app_item) = (reader.required("name"), reader.required("app"));
     let (rules_item, exempt_item) = (reader.required("rules"), reader.optional("exempt"));
     let fields = Fields::read(&WEBHOOK, &mut reader);
     reader.finish();
-    let rules: Vec<WebhookRule> = rules_item.items().iter().filter_map(|item| rule(lower, item)).collect();
-    let of = |lower: &Lower<'_>, item: &Item<'_>| {
+    let rules: Vec<WebhookRule> = rules_item.items().iter().filter_map(|item| parse_rule(lower, item)).collect();
+    let of = |lower: &ReadContext<'_>, item: &Item<'_>| {
         let known = apps.iter().map(|app| app.spec.name.as_str());
-        reference(lower.problems, item, item.string()?, "workload", known).map(AppId::from_index)
+        resolve_name(lower.problems, item, item.string()?, "workload", known).map(AppId::from_index)
     };
     let exempt: Vec<AppId> = exempt_item.items().iter().filter_map(|item| of(lower, item)).collect();
     let name = name_item.name()?.to_owned();
@@ -120,7 +120,7 @@ fn one(
 }
 
 /// Parses a webhook rule of the form `OPERATION RESOURCE`, such as `CREATE pods/eviction`.
-fn rule(lower: &Lower<'_>, item: &Item<'_>) -> Option<WebhookRule> {
+fn parse_rule(lower: &ReadContext<'_>, item: &Item<'_>) -> Option<WebhookRule> {
     let text = item.string()?;
     let words = text.split_once(' ').map(|(operation, resource)| (operation, resource.trim()));
     match words.filter(|(operation, resource)| OPERATIONS.contains(operation) && RESOURCES.contains(resource)) {
@@ -146,7 +146,7 @@ mod tests {
     use crate::scenario::{Scenario, parse, resolved};
     use crate::world::ids::WebhookId;
 
-    fn with(webhook: &str) -> Result<Scenario, String> {
+    fn parse_with_webhook(webhook: &str) -> Result<Scenario, String> {
         let text = format!(
             "schema = 1\ncluster.version = {{ from = \"1.30.2\", to = \"1.30.2\" }}\nstrategy.name = \"none\"\n\
              [[node_pool]]\nname = \"workers\"\ncount = 3\n[app.web]\n[app.policy]\n[[webhook]]\nname = \"policy\"\n\
@@ -156,9 +156,9 @@ mod tests {
     }
 
     #[test]
-    fn a_webhook_reads_back_from_the_resolved_scenario_as_it_was_written() {
+    fn webhook_round_trips_through_the_resolved_scenario() {
         let text = "rules = [\"CREATE pods\", \"* nodes\"]\nexempt = [\"policy\"]\ntimeout = \"5s\"\n";
-        let scenario = with(text).expect("it is sound");
+        let scenario = parse_with_webhook(text).expect("it is sound");
         let webhook = &scenario.spec.webhooks[WebhookId(0)];
         assert!(webhook.fails && !webhook.mutating && webhook.rules.len() == 2 && webhook.exempt.len() == 1);
         let again = parse("webhooks", resolved(&scenario), &[], None).expect("the resolved form is sound");
@@ -166,9 +166,9 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_rule_is_refused_and_says_what_is() {
+    fn unsupported_webhook_rule_is_rejected_with_the_valid_choices() {
         for text in ["rules = [\"UPDATE secrets\"]\n", "rules = [\"pods\"]\n"] {
-            let refused = with(text).expect_err("it is wrong");
+            let refused = parse_with_webhook(text).expect_err("it is wrong");
             assert!(refused.contains("is not a supported webhook rule") && refused.contains("leases"), "{refused}");
         }
     }

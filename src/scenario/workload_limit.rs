@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde_json::{Value as Json, json};
 
 use super::Scenario;
-use super::app::ReadApp;
-use super::context::Lower;
+use super::app::ParsedApp;
+use super::context::ReadContext;
 use crate::base::{Id, Span};
 use crate::config::{Diagnostics, Place, Problem, Reader, code};
 use crate::world::ids::AppId;
@@ -21,15 +21,15 @@ pub(super) struct WorkloadLimit {
 }
 
 /// Reads `max_exposed` from a workload's table.
-pub(super) fn read(lower: &mut Lower<'_>, reader: &mut Reader<'_>) -> Option<WorkloadLimit> {
+pub(super) fn read(lower: &mut ReadContext<'_>, reader: &mut Reader<'_>) -> Option<WorkloadLimit> {
     let item = reader.optional(KEY);
-    lower.page.given(KEY, &item);
+    lower.page.line_if_set(KEY, &item);
     Some(WorkloadLimit { at_risk: item.span()?, place: item.place() })
 }
 
 /// The limits by workload. A workload beyond its limit is judged by the objective, so a limit below the objective's
 /// `overall` one could never refute the upgrade, and is an error.
-pub(super) fn collect(apps: &[ReadApp<'_>], overall: Option<Span>, problems: &Diagnostics) -> BTreeMap<AppId, Span> {
+pub(super) fn collect(apps: &[ParsedApp<'_>], overall: Option<Span>, problems: &Diagnostics) -> BTreeMap<AppId, Span> {
     let mut limits = BTreeMap::new();
     for (index, app) in apps.iter().enumerate() {
         let Some(limit) = app.limit else { continue };

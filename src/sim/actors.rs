@@ -10,7 +10,7 @@ use crate::base::{ColdSort, Id, Time};
 use crate::observe::figures::Figures;
 use crate::scenario::Scenario;
 use crate::strategy::machinery::Window;
-use crate::strategy::rebalancing::Rebalancing;
+use crate::strategy::rebalancing::ZoneRebalancer;
 use crate::strategy::rollout_restart::RolloutRestart;
 use crate::strategy::{Actor, NotYet, Orders, Wait};
 use crate::world::cluster::World;
@@ -25,7 +25,7 @@ use crate::world::messages::reported::{Changes, StaticPod};
 
 /// The runtime state of one actor, including the condition that it waits for.
 #[derive(Clone, Debug)]
-struct Driver {
+struct ActorRunner {
     actor: Box<dyn Actor>,
     /// The upgrade tool's initial state, restored when the tool restarts after a crash. Always kept, because a proof
     /// can add a crash fault to a run in progress.
@@ -60,8 +60,8 @@ struct Driver {
 
 /// All actors of a run. The first is the upgrade tool.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Drivers {
-    drivers: Vec<Driver>,
+pub(super) struct ActorRunners {
+    drivers: Vec<ActorRunner>,
     /// Reusable buffer for the static pod status of each control-plane node.
     static_pods: Vec<[StaticPod; 4]>,
     /// Reusable buffer for an actor's commands. Empty between calls.
@@ -69,12 +69,12 @@ pub(super) struct Drivers {
     /// Whether the strategy has failed if it leaves nodes below the target version.
     must_upgrade: bool,
     /// The actor for zone rebalancing, until it is first needed. Most runs never start it.
-    rebalancing: Option<Rebalancing>,
+    rebalancing: Option<ZoneRebalancer>,
 }
 
-impl Drivers {
-    pub(super) fn new(scenario: &Scenario, world: &mut World) -> Drivers {
-        let mut drivers = Drivers { must_upgrade: end_state::must_upgrade(scenario), ..Drivers::default() };
+impl ActorRunners {
+    pub(super) fn new(scenario: &Scenario, world: &mut World) -> ActorRunners {
+        let mut drivers = ActorRunners { must_upgrade: end_state::must_upgrade(scenario), ..ActorRunners::default() };
         drivers.rebalancing = Some(scenario.rebalancing.clone());
         drivers.add(scenario.actor(), None, world);
         drivers.drivers[0].fresh = Some(scenario.actor().into());
@@ -95,7 +95,7 @@ impl Drivers {
     fn add(&mut self, actor: Box<dyn Actor>, beside: Option<&'static str>, world: &mut World) {
         let index = self.drivers.len();
         let client = world.add_operator(ActorId::from_index(index), actor.api_rate());
-        self.drivers.push(Driver {
+        self.drivers.push(ActorRunner {
             actor,
             fresh: None,
             dead: false,
@@ -114,11 +114,11 @@ impl Drivers {
             ended_at: None,
             beside,
         });
-        self.arm(index, world);
+        self.reset_timer(index, world);
     }
 
     /// The upgrade tool's result, once it has finished.
-    pub(super) fn ended(&self) -> Option<&Result<(), String>> {
+    pub(super) fn upgrade_result(&self) -> Option<&Result<(), String>> {
         self.drivers.first()?.ended.as_ref()
     }
 
@@ -132,25 +132,25 @@ impl Drivers {
         self.drivers.first()?.actor.maintenance_window()
     }
 
-    pub(super) fn has_plan(&self) -> bool {
+    pub(super) fn has_upgrade_tool(&self) -> bool {
         !self.drivers.is_empty()
     }
 
     /// Whether the upgrade tool or a rollout has a timer set or a command awaiting a response.
-    pub(super) fn has_alarm(&self) -> bool {
+    pub(super) fn has_pending_wakeup(&self) -> bool {
         let mut plan = self.drivers.iter().filter(|driver| driver.beside.is_none());
         plan.any(|driver| driver.rings.is_some() || driver.asked > 0)
     }
 
     /// Whether a background actor has a timer set or a command awaiting a response. Its work may unblock the upgrade.
-    pub(super) fn has_alarm_beside(&self) -> bool {
+    pub(super) fn has_background_wakeup(&self) -> bool {
         let mut beside = self.drivers.iter().filter(|driver| driver.beside.is_some());
         beside.any(|driver| driver.rings.is_some() || driver.asked > 0)
     }
 
     /// The log messages of all actors in time order. Those of background actors are prefixed with the actor's name.
-    pub(super) fn remarks(&self) -> Vec<(Time, String)> {
-        let told = |driver: &Driver| {
+    pub(super) fn log_messages(&self) -> Vec<(Time, String)> {
+        let told = |driver: &ActorRunner| {
             let by = driver.beside.map_or(String::new(), |name| format!("{name}: "));
             driver.remarks.iter().map(|(at, text)| (*at, format!("{by}{text}"))).collect::<Vec<_>>()
         };
@@ -160,55 +160,55 @@ impl Drivers {
     }
 
     /// Describes what the upgrade tool is waiting for.
-    pub(super) fn blocker(&self, world: &World) -> String {
+    pub(super) fn describe_blocker(&self, world: &World) -> String {
         let Some(driver) = self.drivers.first() else { return String::new() };
         if driver.dead {
             return "the upgrade tool crashed and has not been restarted".to_owned();
         }
         let mut given = BTreeSet::new();
-        let webhooks = world.api().refusing().map(|refusing| webhook(refusing, world));
-        let reasons = webhooks.chain(driver.blocked.iter().flat_map(NotYet::each).map(|why| reason(why, world)));
+        let webhooks = world.api().refusing().map(|refusing| describe_rejection(refusing, world));
+        let reasons = webhooks.chain(driver.blocked.iter().flat_map(NotYet::each).map(|why| describe_wait(why, world)));
         let mut reasons: Vec<String> = reasons.filter(|reason| given.insert(reason.clone())).collect();
         let more = reasons.len().saturating_sub(3);
         reasons.truncate(3);
         let more = if more > 0 { format!("; and {more} more") } else { String::new() };
-        with_causes(format!("{}{more}", reasons.join("; ")), world)
+        append_root_causes(format!("{}{more}", reasons.join("; ")), world)
     }
 
     /// What the upgrade tool was last waiting for.
-    pub(super) fn waits(&self) -> impl Iterator<Item = &NotYet> {
+    pub(super) fn wait_reasons(&self) -> impl Iterator<Item = &NotYet> {
         let alive = self.drivers.first().filter(|driver| !driver.dead);
         alive.into_iter().flat_map(|driver| &driver.blocked).flat_map(NotYet::each)
     }
 
     /// How PodDisruptionBudgets block an eviction that the upgrade tool was last waiting for, if they do.
     pub(super) fn pdb_block(&self) -> Option<PdbBlock> {
-        self.waits().find_map(|reason| match reason {
+        self.wait_reasons().find_map(|reason| match reason {
             NotYet::BudgetSpent { .. } => Some(PdbBlock::Exhausted),
             NotYet::SeveralBudgets { .. } => Some(PdbBlock::Overlapping),
             _ => None,
         })
     }
 
-    pub(super) fn alarm(&mut self, actor: ActorId, alarm: u32, world: &mut World) {
+    pub(super) fn on_timer(&mut self, actor: ActorId, alarm: u32, world: &mut World) {
         let driver = &mut self.drivers[actor.index()];
         if driver.alarm == alarm {
             driver.rings = None;
-            self.act(actor.index(), &[], world);
+            self.run_actor(actor.index(), &[], world);
         }
     }
 
-    pub(super) fn answer(&mut self, actor: ActorId, order: u32, result: Outcome, world: &mut World) {
+    pub(super) fn on_response(&mut self, actor: ActorId, order: u32, result: Outcome, world: &mut World) {
         let driver = &mut self.drivers[actor.index()];
         driver.asked = driver.asked.saturating_sub(1);
         // Drop responses to commands that the tool issued before it restarted.
         if let Some(order) = order.checked_sub(driver.orders_before) {
-            self.act(actor.index(), &[Answer { order, result }], world);
+            self.run_actor(actor.index(), &[Answer { order, result }], world);
         }
     }
 
     /// Crashes or restarts the upgrade tool. Other disturbances are ignored.
-    pub(super) fn disturb(&mut self, disturbance: Option<Disturbance>, figures: &Figures, world: &mut World) {
+    pub(super) fn apply_disturbance(&mut self, disturbance: Option<Disturbance>, figures: &Figures, world: &mut World) {
         let Some(driver) = self.drivers.first_mut().filter(|driver| driver.ended.is_none()) else { return };
         match disturbance {
             Some(Disturbance::StopPlan) => {
@@ -223,7 +223,7 @@ impl Drivers {
                 driver.wait = Wait::default();
                 driver.blocked.clear();
                 driver.remarks.push((world.now(), "the upgrade tool crashed".to_owned()));
-                self.arm(0, world);
+                self.reset_timer(0, world);
             }
             Some(Disturbance::StartPlan) if driver.dead => {
                 driver.dead = false;
@@ -232,16 +232,16 @@ impl Drivers {
                 }
                 driver.orders_before = driver.orders;
                 driver.remarks.push((world.now(), "the upgrade tool was restarted".to_owned()));
-                self.act(0, &[], world);
+                self.run_actor(0, &[], world);
             }
             Some(_) | None => {}
         }
     }
 
     /// Schedules a wake-up at the next poll of each actor that watches the changed cluster state.
-    pub(super) fn something_changed(&mut self, changes: &Changes, world: &mut World) {
-        if let Some(rebalancing) = self.rebalancing.take_if(|_| !world.cloud().rebalanced().is_empty()) {
-            self.add(Box::new(rebalancing), Some(Rebalancing::NAME), world);
+    pub(super) fn on_cluster_change(&mut self, changes: &Changes, world: &mut World) {
+        if let Some(rebalancing) = self.rebalancing.take_if(|_| !world.cloud().removed_by_rebalancing().is_empty()) {
+            self.add(Box::new(rebalancing), Some(ZoneRebalancer::NAME), world);
         }
         for index in 0..self.drivers.len() {
             let driver = &mut self.drivers[index];
@@ -258,12 +258,12 @@ impl Drivers {
             if let Some(tick) = driver.wait.tick(changes, from)
                 && driver.rings.is_none_or(|rings| tick < rings)
             {
-                self.ring(index, tick, world);
+                self.schedule_wakeup(index, tick, world);
             }
         }
     }
 
-    fn ring(&mut self, index: usize, at: Time, world: &mut World) {
+    fn schedule_wakeup(&mut self, index: usize, at: Time, world: &mut World) {
         let driver = &mut self.drivers[index];
         driver.alarm += 1;
         driver.rings = Some(at);
@@ -271,7 +271,7 @@ impl Drivers {
         world.effects().queue.push(at, event);
     }
 
-    fn arm(&mut self, index: usize, world: &mut World) {
+    fn reset_timer(&mut self, index: usize, world: &mut World) {
         let driver = &mut self.drivers[index];
         if driver.rings == driver.wait.alarm && driver.rings.is_some() {
             return;
@@ -279,11 +279,11 @@ impl Drivers {
         driver.alarm += 1;
         driver.rings = None;
         if let Some(at) = driver.wait.alarm {
-            self.ring(index, at.max(world.now()), world);
+            self.schedule_wakeup(index, at.max(world.now()), world);
         }
     }
 
-    fn act(&mut self, index: usize, answers: &[Answer], world: &mut World) {
+    fn run_actor(&mut self, index: usize, answers: &[Answer], world: &mut World) {
         let driver = &mut self.drivers[index];
         if driver.ended.is_some() || driver.dead {
             return;
@@ -333,12 +333,12 @@ impl Drivers {
             world.effects().facts.insert(end_of_facts, Fact::PlanEnded { actor, completed: ended.is_ok() });
             (driver.ended, driver.ended_at) = (Some(ended), Some(world.now()));
         }
-        self.arm(index, world);
+        self.reset_timer(index, world);
     }
 }
 
 /// Describes which writes an admission webhook rejects, and why.
-fn webhook(refusing: &Refusing, world: &World) -> String {
+fn describe_rejection(refusing: &Refusing, world: &World) -> String {
     let spec = &world.spec().webhooks[refusing.webhook];
     let (operation, resource) = refusing.write;
     let app = &world.spec().apps[spec.app].name;
@@ -350,11 +350,11 @@ fn webhook(refusing: &Refusing, world: &World) -> String {
 }
 
 /// The most node groups for which a blocker message reports a failed instance launch.
-const NAMED_MAX: usize = 2;
+const MAX_LISTED_GROUPS: usize = 2;
 
 /// Appends the root causes that the blocker message `why` does not mention yet: a Pending pod, an exceeded quota,
 /// failed instance launches (one per node group) and rejecting admission webhooks.
-pub(super) fn with_causes(why: String, world: &World) -> String {
+pub(super) fn append_root_causes(why: String, world: &World) -> String {
     let refused = world.cloud().refused();
     let first_of_its_group = |at: &usize| !refused[..*at].iter().any(|other| other.pool == refused[*at].pool);
     let news = |at: &usize| !why.contains(refused[*at].why.name());
@@ -362,17 +362,18 @@ pub(super) fn with_causes(why: String, world: &World) -> String {
         let group = refused[at].pool.map_or("the control plane", |pool| &world.spec().pools[pool].name);
         format!("; cannot launch a node for {group} in zone {}: {}", refused[at].zone.0 + 1, refused[at].why.name())
     };
-    let more: String = (0..refused.len()).filter(first_of_its_group).filter(news).map(told).take(NAMED_MAX).collect();
-    let waiting = first_pending(world.spec().apps.ids(), world).filter(|pending| !why.contains(pending));
-    let hooks = world.api().refusing().map(|refusing| webhook(refusing, world));
+    let more: String =
+        (0..refused.len()).filter(first_of_its_group).filter(news).map(told).take(MAX_LISTED_GROUPS).collect();
+    let waiting = first_pending_pod(world.spec().apps.ids(), world).filter(|pending| !why.contains(pending));
+    let hooks = world.api().refusing().map(|refusing| describe_rejection(refusing, world));
     let hooks: String = hooks.filter(|hook| !why.contains(hook)).map(|hook| format!("; {hook}")).collect();
-    let quota = world.spec().apps.ids().find_map(|app| existing::over_quota(world, app));
+    let quota = world.spec().apps.ids().find_map(|app| existing::describe_exceeded_quota(world, app));
     let causes: String = waiting.into_iter().chain(quota).map(|cause| format!("; {cause}")).collect();
     why + &causes + &more + &hooks
 }
 
 /// Describes the first unschedulable pod of these workloads.
-fn first_pending(apps: impl Iterator<Item = AppId>, world: &World) -> Option<String> {
+fn first_pending_pod(apps: impl Iterator<Item = AppId>, world: &World) -> Option<String> {
     let mut pods = apps.flat_map(|app| world.store().pods_of(app).iter().copied());
     let (pod, why) = pods.find_map(|pod| Some((pod, world.why_pending(pod)?)))?;
     Some(format!("pod {} is Pending: {why}", world.store().pod_label(pod, world.spec())))
@@ -380,14 +381,14 @@ fn first_pending(apps: impl Iterator<Item = AppId>, world: &World) -> Option<Str
 
 /// A ", because ..." clause about the first Pending pod that shares a PodDisruptionBudget with `app`, or an empty
 /// string.
-fn pending(app: AppId, world: &World) -> String {
+fn pending_pod_clause(app: AppId, world: &World) -> String {
     let budgets = world.store().budgets_of(app).iter();
     let apps = budgets.flat_map(|budget| world.spec().budgets[budget.index()].apps.iter().copied());
-    first_pending(apps, world).map_or(String::new(), |waiting| format!(", because {waiting}"))
+    first_pending_pod(apps, world).map_or(String::new(), |waiting| format!(", because {waiting}"))
 }
 
 /// Describes one reason why the upgrade tool is waiting.
-fn reason(why: &NotYet, world: &World) -> String {
+fn describe_wait(why: &NotYet, world: &World) -> String {
     let label = |pod: PodId| (world.store().pod_label(pod, world.spec()), world.store().pods().now(pod));
     match why {
         NotYet::BudgetSpent { pod } => {
@@ -395,7 +396,7 @@ fn reason(why: &NotYet, world: &World) -> String {
             let budgets = world.store().budgets_of(object.app).iter();
             let names = budgets.map(|budget| world.spec().budgets[budget.index()].name.clone());
             let names: Vec<String> = names.collect();
-            let pending = pending(object.app, world);
+            let pending = pending_pod_clause(object.app, world);
             format!("PodDisruptionBudget {} blocks eviction of pod {pod}{pending}", names.join(", "))
         }
         NotYet::SeveralBudgets { pod } => {
@@ -409,6 +410,8 @@ fn reason(why: &NotYet, world: &World) -> String {
         NotYet::WindowClosed { opens } => {
             format!("the maintenance window is closed until {} into the run", opens.since(Time::ZERO))
         }
-        NotYet::Several(part) => part.blocked().iter().map(|why| reason(why, world)).collect::<Vec<_>>().join("; "),
+        NotYet::Several(part) => {
+            part.blocked().iter().map(|why| describe_wait(why, world)).collect::<Vec<_>>().join("; ")
+        }
     }
 }

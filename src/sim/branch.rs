@@ -1,7 +1,7 @@
 //! Forking of runs. A run is paused at the start of an upgrade phase or before a given time, and each clone continues
 //! with its own faults. A fork is byte-identical to a run that had the same fault from the start.
 
-use super::faults::{Arrivals, Scripted};
+use super::faults::{FixedArrivals, ScriptedChange};
 use super::simulation::{Finished, InternalError, Simulation, Watch};
 use crate::base::Time;
 use crate::fault::{FaultSpec, PlanUnit};
@@ -42,7 +42,7 @@ impl Simulation {
         loop {
             let next = self.world.effects().queue.next_time().unwrap_or(Time::NEVER);
             let over = next == Time::NEVER || next > Time::ZERO + scenario.spec.horizon;
-            if over || self.events >= scenario.limits.events || self.ending(next).is_some() {
+            if over || self.events >= scenario.limits.events || self.upgrade_ending(next).is_some() {
                 return Ok(Held::Ended);
             }
             if next >= until {
@@ -51,7 +51,7 @@ impl Simulation {
             let before = self.figures.steps.len();
             self.step_next()?;
             if self.figures.steps.len() > before {
-                let begun = self.begun_since(before);
+                let begun = self.phases_started_since(before);
                 if !begun.is_empty() {
                     return Ok(Held::Phases(begun));
                 }
@@ -60,9 +60,9 @@ impl Simulation {
     }
 
     /// The upgrade phases from index `before` on, except those that repeat an earlier phase of the same unit.
-    fn begun_since(&self, before: usize) -> Vec<Begun> {
+    fn phases_started_since(&self, before: usize) -> Vec<Begun> {
         let steps = &self.figures.steps;
-        let of = |step: &crate::observe::figures::StepSpan| (self.place(step.unit), step.phase);
+        let of = |step: &crate::observe::figures::StepSpan| (self.plan_unit_of(step.unit), step.phase);
         let new = (before..steps.len()).filter(|index| {
             let (unit, phase) = of(&steps[*index]);
             unit.is_none() || !steps[..*index].iter().any(|earlier| earlier.phase == phase && of(earlier).0 == unit)
@@ -75,7 +75,7 @@ impl Simulation {
     }
 
     /// Converts a node or node group to the position by which fault triggers name it. `None` for a surge node.
-    fn place(&self, unit: Unit) -> Option<PlanUnit> {
+    fn plan_unit_of(&self, unit: Unit) -> Option<PlanUnit> {
         let node = match unit {
             Unit::Pool(pool) => return Some(PlanUnit::Pool(pool)),
             Unit::Masters => return Some(PlanUnit::Masters),
@@ -106,7 +106,7 @@ impl Simulation {
                 return Ok(Some(true));
             }
             let next = self.world.effects().queue.next_time().unwrap_or(Time::NEVER);
-            if next == Time::NEVER || next > Time::ZERO + scenario.spec.horizon || self.ending(next).is_some() {
+            if next == Time::NEVER || next > Time::ZERO + scenario.spec.horizon || self.upgrade_ending(next).is_some() {
                 return Ok(Some(false));
             }
             if self.events >= scenario.limits.events {
@@ -122,13 +122,13 @@ impl Simulation {
     }
 
     /// Fixes the early arrivals of rate-based faults. Call it before the run starts.
-    pub(crate) fn fix_arrivals(&mut self, arrivals: Arrivals) {
+    pub(crate) fn fix_arrivals(&mut self, arrivals: FixedArrivals) {
         self.faults.fix_arrivals(arrivals, &mut self.world);
     }
 
     /// Schedules a change that is not reported as a fault.
-    pub(crate) fn script(&mut self, at: Time, change: Scripted) {
-        self.faults.script(at, change, &mut self.world);
+    pub(crate) fn schedule_change(&mut self, at: Time, change: ScriptedChange) {
+        self.faults.schedule_change(at, change, &mut self.world);
     }
 
     /// The seed that the run started with.
@@ -157,20 +157,21 @@ impl Simulation {
     }
 
     /// The number of events scheduled so far. It determines the order of simultaneous events.
-    pub(crate) fn scheduled(&mut self) -> u64 {
+    pub(crate) fn scheduled_events(&mut self) -> u64 {
         self.world.effects().queue.pushed()
     }
 
     /// Adds a fault to a run that is paused just before `at`, ordered as if it had been added when
-    /// [`scheduled`](Simulation::scheduled) returned `scheduled`. Many faults can thus share the run up to `at`.
-    pub(crate) fn add_fault_as_of(&mut self, scheduled: u64, fault: FaultSpec, at: Time) {
-        self.faults.add_as_of(scheduled, fault, at, &mut self.world);
+    /// [`scheduled_events`](Simulation::scheduled_events) returned `scheduled`. Many faults can thus share the run up
+    /// to `at`.
+    pub(crate) fn add_backdated_fault(&mut self, scheduled: u64, fault: FaultSpec, at: Time) {
+        self.faults.add_backdated(scheduled, fault, at, &mut self.world);
     }
 
     /// Clones a run that has not started, for a scenario that differs only in its simulated time limit.
-    pub(crate) fn lasting_as(&self, scenario: &Scenario) -> Simulation {
+    pub(crate) fn with_time_limit_of(&self, scenario: &Scenario) -> Simulation {
         let mut run = self.clone();
-        run.world.lasts_as(scenario.spec.clone());
+        run.world.set_time_limit_from(scenario.spec.clone());
         run
     }
 
@@ -179,7 +180,7 @@ impl Simulation {
     /// # Errors
     /// If a simulator self-check fails, or [`Watch::stop`] is set.
     pub fn complete(mut self, scenario: &Scenario, watch: Watch<'_>) -> Result<Finished, InternalError> {
-        let (ending, limit) = self.go(scenario, watch)?;
+        let (ending, limit) = self.run_event_loop(scenario, watch)?;
         self.finish(scenario, &ending, limit)
     }
 

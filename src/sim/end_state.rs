@@ -14,7 +14,7 @@ use crate::world::messages::fact::StepPhase;
 use crate::world::store::NodeReady;
 
 /// The most node groups that an error message lists by name.
-const GROUPS_NAMED: usize = 3;
+const MAX_LISTED_GROUPS: usize = 3;
 const SECONDS_PER_HOUR: f64 = 3600.0;
 
 /// Whether the scenario's strategy is meant to bring the nodes to the target version.
@@ -29,18 +29,18 @@ pub(super) fn must_upgrade(scenario: &Scenario) -> bool {
 
 /// The running nodes of one node group.
 #[derive(Clone, Copy, Default)]
-struct Tally {
+struct GroupNodeCounts {
     nodes: u64,
     outdated: u64,
 }
 
 /// The node groups that the upgrade covers and that still have nodes below the target version. `None` is the control
 /// plane, which is covered once one of its nodes is upgraded.
-fn outdated_groups(world: &World) -> BTreeMap<Option<PoolId>, Tally> {
+fn outdated_groups(world: &World) -> BTreeMap<Option<PoolId>, GroupNodeCounts> {
     let (spec, plane) = (world.spec(), &world.spec().control_plane);
     let running = || world.cloud().instances().iter().filter(|instance| instance.running);
     let covers_plane = running().any(|instance| instance.pool.is_none() && instance.version > plane.from);
-    let mut groups: BTreeMap<Option<PoolId>, Tally> = BTreeMap::new();
+    let mut groups: BTreeMap<Option<PoolId>, GroupNodeCounts> = BTreeMap::new();
     for instance in running().filter(|instance| instance.pool.map_or(covers_plane, |pool| spec.pools[pool].upgrade)) {
         let tally = groups.entry(instance.pool).or_default();
         tally.nodes += 1;
@@ -65,17 +65,18 @@ pub(super) fn check_upgraded(world: &World) -> Result<(), String> {
     if total == 0 {
         return Ok(());
     }
-    let describe = |(pool, tally): (&Option<PoolId>, &Tally)| {
+    let describe = |(pool, tally): (&Option<PoolId>, &GroupNodeCounts)| {
         let group = pool.map_or("the control plane".to_owned(), |pool| format!("node pool {}", spec.pools[pool].name));
         format!("{} of {} in {group}", tally.outdated, tally.nodes)
     };
-    let mut parts: Vec<String> = groups.iter().take(GROUPS_NAMED).map(describe).collect();
-    if groups.len() > GROUPS_NAMED {
+    let mut parts: Vec<String> = groups.iter().take(MAX_LISTED_GROUPS).map(describe).collect();
+    if groups.len() > MAX_LISTED_GROUPS {
         parts.push("others in further node pools".to_owned());
     }
     let nodes = if total == 1 { "node was" } else { "nodes were" };
     let target = spec.control_plane.to;
-    let is_skipped = |(pool, tally): (&Option<PoolId>, &Tally)| pool.is_some() && tally.outdated == tally.nodes;
+    let is_skipped =
+        |(pool, tally): (&Option<PoolId>, &GroupNodeCounts)| pool.is_some() && tally.outdated == tally.nodes;
     let remedy = if groups.iter().any(is_skipped) { "; set `upgrade = false` on a pool to leave it out" } else { "" };
     Err(format!("the tool finished, but {total} {nodes} not upgraded to {target} ({}){remedy}", parts.join(", ")))
 }
@@ -108,7 +109,7 @@ pub(super) fn hours(time: Span) -> f64 {
 
 /// The price of the extra capacity in the node pools that have a price. `None` if no pool has a price.
 pub(super) fn extra_cost(scenario: &Scenario, world: &World) -> Option<f64> {
-    let cost = |(pool, price): &(PoolId, f64)| hours(world.cloud().extra_time_of(*pool, world.now())) * price;
+    let cost = |(pool, price): &(PoolId, f64)| hours(world.cloud().extra_instance_time_of(*pool, world.now())) * price;
     scenario.prices.iter().map(cost).reduce(|sum, cost| sum + cost)
 }
 
@@ -119,7 +120,7 @@ fn tool_steps(figures: &Figures) -> impl Iterator<Item = &StepSpan> {
 
 /// How long the rollback took with which the upgrade tool ended at `end`. `None` if there was none or it did not
 /// finish.
-pub(super) fn rollback(figures: &Figures, end: Time) -> Option<Span> {
+pub(super) fn rollback_duration(figures: &Figures, end: Time) -> Option<Span> {
     let rollbacks = || tool_steps(figures).filter(|step| step.phase == StepPhase::Rollback);
     let is_finished = rollbacks().all(|step| step.end.is_some()) && rollbacks().any(|step| step.end == Some(end));
     rollbacks().next().filter(|_| is_finished).map(|first| end.since(first.start))

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use super::Simulation;
-use super::existing::over_quota;
+use super::existing::describe_exceeded_quota;
 use crate::base::Span;
 use crate::observe::covered::Covered;
-use crate::observe::harm::{Downtime, Harm, Symptom};
+use crate::observe::harm::{Downtime, FailureSymptom, WorkloadImpact};
 use crate::observe::laws::Ending;
 use crate::observe::{Heard, availability};
 use crate::scenario::{Scenario, Severity};
@@ -16,7 +16,7 @@ use crate::world::ids::{AppId, GroupId, PodId};
 
 /// A client group all of whose requests fail for at least this long has an outage. An estimate: above the time that an
 /// endpoint update takes, during which a client with a single connection also fails completely.
-const OUTAGE_MIN: Span = Span::secs(5);
+const MIN_OUTAGE_DURATION: Span = Span::secs(5);
 
 /// What a run shows about one workload.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -27,7 +27,7 @@ pub(crate) struct WorkloadEvidence {
     /// Whether all requests of some clients failed for a time.
     pub(crate) had_outage: bool,
     /// Each symptom with the first trace event that shows it, longest lasting first.
-    pub(crate) symptoms: Vec<(Symptom, Heard)>,
+    pub(crate) symptoms: Vec<(FailureSymptom, Heard)>,
     /// The client groups whose requests were at risk.
     pub(crate) groups: Vec<GroupId>,
     pub(crate) downtime: Option<Downtime>,
@@ -37,12 +37,12 @@ pub(crate) struct WorkloadEvidence {
     /// Why a pod cannot be created or scheduled at the end.
     pub(crate) pending: Option<String>,
     /// The workload's state when the upgrade stopped early. Empty if the upgrade completed.
-    pub(crate) at_stop: AtStop,
+    pub(crate) at_stop: StateAtStop,
 }
 
 /// A workload's state when an upgrade stopped early.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct AtStop {
+pub(crate) struct StateAtStop {
     /// A pod runs on a node that the upgrade has yet to drain.
     pub(crate) awaits_drain: bool,
     /// A PodDisruptionBudget blocks the eviction of a pod.
@@ -72,51 +72,54 @@ impl WorkloadEvidence {
 }
 
 /// What a run shows about each workload, for the workloads with something to report.
-pub(crate) type Workloads = BTreeMap<AppId, WorkloadEvidence>;
+pub(crate) type EvidenceByWorkload = BTreeMap<AppId, WorkloadEvidence>;
 
 /// Collects what the run shows about each workload. Empty for a run that does not attribute harm to workloads.
-pub(super) fn collect(run: &Simulation, ending: &Ending) -> Workloads {
-    let Some(harms) = &run.harms else { return Workloads::new() };
+pub(super) fn collect(run: &Simulation, ending: &Ending) -> EvidenceByWorkload {
+    let Some(harms) = &run.harms else { return EvidenceByWorkload::new() };
     let (world, spec) = (&run.world, run.world.spec());
-    let mut all: Workloads = harms.workloads.iter().map(|(app, harm)| (*app, of_harm(world, *app, harm))).collect();
+    let mut all: EvidenceByWorkload =
+        harms.workloads.iter().map(|(app, harm)| (*app, evidence_from_harm(world, *app, harm))).collect();
     for (app, _) in availability::down(&run.figures, spec) {
         all.entry(app).or_default().unavailable = Some(run.figures.apps[app].healthy);
     }
     if *ending != Ending::Completed {
-        note_blockers(run, &mut all);
+        record_blockers(run, &mut all);
         for (pod, refusal) in &harms.refused {
             let at_stop = &mut all.entry(world.store().pods().app(*pod)).or_default().at_stop;
             (at_stop.is_held_by_pdb, at_stop.refusal) = (true, Some(*refusal));
         }
     }
     for (app, evidence) in &mut all {
-        evidence.pending = pending(world, *app);
+        evidence.pending = pending_reason(world, *app);
     }
     all
 }
 
-fn of_harm(world: &World, app: AppId, harm: &Harm) -> WorkloadEvidence {
+fn evidence_from_harm(world: &World, app: AppId, harm: &WorkloadImpact) -> WorkloadEvidence {
     let now = world.now();
     let mut symptoms: Vec<_> = harm.symptoms.iter().collect();
     symptoms.sort_by_cached_key(|(_, effect)| std::cmp::Reverse(effect.at_risk.total(now)));
     let at_risk = Covered::union(harm.symptoms.values().map(|effect| &effect.at_risk), now);
     let fails_completely = |group: &GroupId| {
-        world.spec().groups[*group].app == app && world.traffic().ledgers()[*group].longest_outage >= OUTAGE_MIN
+        world.spec().groups[*group].app == app
+            && world.traffic().ledgers()[*group].longest_outage >= MIN_OUTAGE_DURATION
     };
-    let has_no_backend = [Symptom::NoEndpoints, Symptom::NoTargets].iter().any(|it| harm.symptoms.contains_key(it));
+    let has_no_backend =
+        [FailureSymptom::NoEndpoints, FailureSymptom::NoTargets].iter().any(|it| harm.symptoms.contains_key(it));
     WorkloadEvidence {
         at_risk,
         lost: harm.symptoms.values().map(|effect| effect.lost).sum(),
-        had_outage: has_no_backend || at_risk >= OUTAGE_MIN && harm.groups.iter().any(fails_completely),
+        had_outage: has_no_backend || at_risk >= MIN_OUTAGE_DURATION && harm.groups.iter().any(fails_completely),
         symptoms: symptoms.into_iter().map(|(symptom, effect)| (*symptom, effect.first)).collect(),
         groups: harm.groups.iter().copied().collect(),
-        downtime: harm.downtime(now),
+        downtime: harm.longest_downtime(now),
         pdb_violation: harm.pdb_violation,
         ..WorkloadEvidence::default()
     }
 }
 
-fn note_blockers(run: &Simulation, all: &mut Workloads) {
+fn record_blockers(run: &Simulation, all: &mut EvidenceByWorkload) {
     let (world, store, spec) = (&run.world, run.world.store(), run.world.spec());
     let awaits_drain = |pod: &PodId| {
         let node = store.pods().now(*pod).node.map(|node| &world.cloud().instances()[node]);
@@ -125,16 +128,16 @@ fn note_blockers(run: &Simulation, all: &mut Workloads) {
             is_old && node.pool.is_none_or(|pool| spec.pools[pool].upgrade)
         })
     };
-    let tool_awaits_annotation = run.drivers.waits().any(|wait| matches!(wait, NotYet::Annotation(_)));
+    let tool_awaits_annotation = run.drivers.wait_reasons().any(|wait| matches!(wait, NotYet::Annotation(_)));
     for app in spec.apps.ids() {
-        all.entry(app).or_default().at_stop = AtStop {
+        all.entry(app).or_default().at_stop = StateAtStop {
             awaits_drain: store.pods_of(app).iter().any(awaits_drain),
             tool_awaits_annotation,
             has_unready_pod: store.pods_of(app).iter().any(|pod| !store.pods().now(*pod).ready),
-            ..AtStop::default()
+            ..StateAtStop::default()
         };
     }
-    for wait in run.drivers.waits() {
+    for wait in run.drivers.wait_reasons() {
         if let NotYet::BudgetSpent { pod } | NotYet::SeveralBudgets { pod } = wait {
             all.entry(store.pods().app(*pod)).or_default().at_stop.is_held_by_pdb = true;
         }
@@ -144,19 +147,24 @@ fn note_blockers(run: &Simulation, all: &mut Workloads) {
     }
 }
 
-fn pending(world: &World, app: AppId) -> Option<String> {
+fn pending_reason(world: &World, app: AppId) -> Option<String> {
     let unschedulable = world.store().pods_of(app).iter().find_map(|pod| world.why_pending(*pod));
-    unschedulable.map(|why| why.to_string()).or_else(|| over_quota(world, app))
+    unschedulable.map(|why| why.to_string()).or_else(|| describe_exceeded_quota(world, app))
 }
 
 /// The lost requests and the time at risk that count against the objective.
-pub(super) struct Charged {
+pub(super) struct CountedLosses {
     pub(super) lost: u64,
     pub(super) at_risk: Span,
 }
 
 /// The losses of all workloads except those whose findings are accepted. `lost` is the total of lost requests.
-pub(super) fn charged(scenario: &Scenario, run: &Simulation, workloads: &Workloads, lost: u64) -> Charged {
+pub(super) fn counted_losses(
+    scenario: &Scenario,
+    run: &Simulation,
+    workloads: &EvidenceByWorkload,
+    lost: u64,
+) -> CountedLosses {
     let now = run.world.now();
     let is_accepted = |app: &AppId| {
         let evidence = workloads.get(app);
@@ -164,11 +172,11 @@ pub(super) fn charged(scenario: &Scenario, run: &Simulation, workloads: &Workloa
             .is_some_and(|it| it.traffic_severity().is_some_and(|severity| it.is_accepted(scenario, *app, severity)))
     };
     let Some(harms) = run.harms.as_ref().filter(|_| workloads.keys().any(is_accepted)) else {
-        return Charged { lost, at_risk: run.figures.exposed.total(now) };
+        return CountedLosses { lost, at_risk: run.figures.exposed.total(now) };
     };
     let effects =
         || harms.workloads.iter().filter(|(app, _)| !is_accepted(app)).flat_map(|(_, harm)| harm.symptoms.values());
-    Charged {
+    CountedLosses {
         lost: effects().map(|effect| effect.lost).sum(),
         at_risk: Covered::union(effects().map(|effect| &effect.at_risk), now),
     }

@@ -17,7 +17,7 @@ pub(crate) fn existing_problems(scenario: &Scenario, seed: u64) -> Vec<String> {
 }
 
 /// One sentence for each problem of a world at time zero.
-pub(super) fn problems(world: &World) -> Vec<String> {
+pub(super) fn describe_problems(world: &World) -> Vec<String> {
     let (store, spec) = (world.store(), world.spec());
     let mut problems = Vec::new();
     for (node, instance) in world.cloud().instances().entries() {
@@ -44,13 +44,13 @@ pub(super) fn problems(world: &World) -> Vec<String> {
                 are(unready)
             ));
         }
-        problems.extend(over_quota(world, app));
+        problems.extend(describe_exceeded_quota(world, app));
     }
     problems
 }
 
 /// Names the ResourceQuota or LimitRange that prevents a workload from creating its missing pods, if there is one.
-pub(super) fn over_quota(world: &World, app: AppId) -> Option<String> {
+pub(super) fn describe_exceeded_quota(world: &World, app: AppId) -> Option<String> {
     let (store, name) = (world.store(), &world.spec().apps[app].name);
     let is_short = store.pods_of(app).len() < store.deployments().now(app).replicas as usize;
     let quota = store.exceeded_quota(app).filter(|_| is_short)?;

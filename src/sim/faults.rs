@@ -6,9 +6,9 @@
 
 use std::sync::Arc;
 
-use super::occupants::{control_plane_occupant, occupants};
+use super::node_positions::{current_replica_at, nodes_by_position};
 use super::outcome::FiredFault;
-use super::progress::Progress;
+use super::progress::UpgradeProgress;
 use crate::base::{Id, Name, Ratio, Span, Time};
 use crate::engine::Draws;
 use crate::fault::{Aim, FaultSpec, PlanUnit, Strike, Target, Trigger, Victim};
@@ -24,33 +24,33 @@ use crate::world::store::Component;
 
 /// The faults of a run and the state of each.
 #[derive(Clone, Debug)]
-pub(super) struct Faults {
+pub(super) struct FaultInjector {
     specs: Arc<[FaultSpec]>,
-    states: Vec<State>,
+    states: Vec<FaultState>,
     /// For each fault that was injected, the time of the first injection and the number of injections.
     fired: Vec<Option<(Time, u64)>>,
     /// The index and threshold of each fault that is triggered by upgrade progress, such as `at = "50%"`.
     shares: Arc<[(usize, Ratio)]>,
     /// Upgrade progress. Tracked only if `shares` is not empty.
-    progress: Progress,
+    progress: UpgradeProgress,
     /// The random source for the intervals between arrivals of rate-based faults.
     draws: Draws,
     /// The random stream of each fault. Only rate-based faults use their stream.
-    clocks: Vec<Clock>,
+    clocks: Vec<ArrivalStream>,
     /// Number of scheduled injections and repairs. Arrivals of rate-based faults are not counted, because they never
     /// end.
     due: u32,
     /// The time of the latest injection or repair.
     acted: Time,
     /// Disturbances that belong to no fault. Their ids count down from `u32::MAX`.
-    scripted: Vec<Scripted>,
+    scripted: Vec<ScriptedChange>,
     /// Replaces the random arrivals of rate-based faults at the start of the run.
-    arrivals: Option<Arc<Arrivals>>,
+    arrivals: Option<Arc<FixedArrivals>>,
 }
 
 /// A change other than a fault that a control run (a run without the upgrade) makes to the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Scripted {
+pub(crate) enum ScriptedChange {
     Disturb(Disturbance),
     /// Connects all load-balanced API clients to this API server.
     GatherClients(MasterId),
@@ -58,7 +58,7 @@ pub(crate) enum Scripted {
 
 /// All arrivals of rate-based faults before `until`. Later arrivals are random as usual.
 #[derive(Clone, Debug)]
-pub(crate) struct Arrivals {
+pub(crate) struct FixedArrivals {
     pub(crate) until: Time,
     /// The time of each arrival and the index of its fault in the scenario, in time order.
     pub(crate) times: Vec<(Time, usize)>,
@@ -66,7 +66,7 @@ pub(crate) struct Arrivals {
 
 /// The position in the random stream from which a rate-based fault's arrival times are sampled.
 #[derive(Clone, Copy, Debug)]
-struct Clock {
+struct ArrivalStream {
     /// The stream's name: fault kind, target, and an ordinal if several faults share kind and target.
     name: Name,
     /// Number of intervals sampled so far.
@@ -75,7 +75,7 @@ struct Clock {
 
 /// The lifecycle state of a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum State {
+enum FaultState {
     /// Waiting for its trigger, such as an upgrade phase.
     Waits,
     /// Scheduled for this time. Queued events for any other time are ignored.
@@ -86,16 +86,16 @@ enum State {
     Over,
 }
 
-impl Faults {
-    pub(super) fn new(scenario: &Scenario, world: &mut World) -> Faults {
+impl FaultInjector {
+    pub(super) fn new(scenario: &Scenario, world: &mut World) -> FaultInjector {
         let draws = world.draws().clone();
         let specs: Arc<[FaultSpec]> = scenario.faults.clone().into();
         let shares: Arc<[(usize, Ratio)]> = scenario.fault_shares().collect();
-        let mut faults = Faults {
-            clocks: clocks(&specs, world),
-            states: vec![State::Waits; specs.len()],
+        let mut faults = FaultInjector {
+            clocks: arrival_streams(&specs, world),
+            states: vec![FaultState::Waits; specs.len()],
             fired: vec![None; specs.len()],
-            progress: if shares.is_empty() { Progress::default() } else { Progress::new(world) },
+            progress: if shares.is_empty() { UpgradeProgress::default() } else { UpgradeProgress::new(world) },
             shares,
             specs,
             draws,
@@ -106,8 +106,8 @@ impl Faults {
         };
         for index in 0..faults.specs.len() {
             match faults.specs[index].trigger {
-                Trigger::At(at) => faults.arm(index, at, world),
-                Trigger::Every(mean) => faults.arm_by_rate(index, mean, world),
+                Trigger::At(at) => faults.schedule(index, at, world),
+                Trigger::Every(mean) => faults.schedule_next_arrival(index, mean, world),
                 Trigger::Phase { .. } => {}
             }
         }
@@ -116,24 +116,24 @@ impl Faults {
 
     /// Each fault's kind and target, for reports.
     pub(super) fn labels(&self, world: &World) -> Vec<String> {
-        self.specs.iter().map(|spec| label(spec, world)).collect()
+        self.specs.iter().map(|spec| fault_label(spec, world)).collect()
     }
 
     /// The share of the upgrade at which a fault fires, if that is its trigger.
-    fn share(&self, index: usize) -> Option<Ratio> {
+    fn progress_trigger(&self, index: usize) -> Option<Ratio> {
         self.shares.binary_search_by_key(&index, |(fault, _)| *fault).ok().map(|found| self.shares[found].1)
     }
 
     /// Describes the faults that were never injected, with their triggers. Recurring faults need not fire.
-    pub(super) fn never_struck(&self, world: &World) -> Vec<String> {
+    pub(super) fn never_fired(&self, world: &World) -> Vec<String> {
         let describe = |index: usize| {
             let spec = &self.specs[index];
-            let trigger = match (self.share(index), spec.trigger) {
+            let trigger = match (self.progress_trigger(index), spec.trigger) {
                 (_, Trigger::Every(_)) => return None,
                 (Some(share), _) => format!("{share} of the upgrade"),
                 (None, trigger) => trigger.keys(world.spec()).into_iter().next()?.1,
             };
-            Some(format!("{}, scheduled for {trigger}", label(spec, world)))
+            Some(format!("{}, scheduled for {trigger}", fault_label(spec, world)))
         };
         (0..self.specs.len()).filter(|index| self.fired[*index].is_none()).filter_map(describe).collect()
     }
@@ -144,50 +144,56 @@ impl Faults {
             let (first, times) = (*fired)?;
             let during_upgrade = end.is_none_or(|end| first < end);
             let is_recurring = matches!(spec.trigger, Trigger::Every(_));
-            Some(FiredFault { fault: label(spec, world), at_s: first.secs_f64(), times, during_upgrade, is_recurring })
+            Some(FiredFault {
+                fault: fault_label(spec, world),
+                at_s: first.secs_f64(),
+                times,
+                during_upgrade,
+                is_recurring,
+            })
         };
         self.specs.iter().zip(&self.fired).filter_map(describe).collect()
     }
 
     /// Adds a fault that fires at `at`, or on its own trigger if `at` is `None`.
     pub(super) fn add(&mut self, fault: FaultSpec, at: Option<Time>, world: &mut World) {
-        self.clocks.push(Clock { name: clock_name(&self.specs, &fault, world), drawn: 0 });
+        self.clocks.push(ArrivalStream { name: stream_name(&self.specs, &fault, world), drawn: 0 });
         self.specs = self.specs.iter().cloned().chain([fault]).collect();
-        self.states.push(State::Waits);
+        self.states.push(FaultState::Waits);
         self.fired.push(None);
         if let Some(at) = at {
-            self.arm(self.states.len() - 1, at, world);
+            self.schedule(self.states.len() - 1, at, world);
         }
     }
 
     /// Adds a fault that fires at `at`, ordered among simultaneous events as if it had been queued after the first
     /// `scheduled` events.
-    pub(super) fn add_as_of(&mut self, scheduled: u64, fault: FaultSpec, at: Time, world: &mut World) {
+    pub(super) fn add_backdated(&mut self, scheduled: u64, fault: FaultSpec, at: Time, world: &mut World) {
         let index = self.states.len();
         self.add(fault, None, world);
-        self.enter(index, State::Armed(at));
-        world.effects().queue.push_as_of(scheduled, at, Event::Fault(FaultId::from_index(index)));
+        self.set_state(index, FaultState::Armed(at));
+        world.effects().queue.push_backdated(scheduled, at, Event::Fault(FaultId::from_index(index)));
     }
 
-    fn arm(&mut self, index: usize, at: Time, world: &mut World) {
-        self.enter(index, State::Armed(at));
+    fn schedule(&mut self, index: usize, at: Time, world: &mut World) {
+        self.set_state(index, FaultState::Armed(at));
         world.effects().queue.push(at, Event::Fault(FaultId::from_index(index)));
     }
 
     /// Sets a fault's state, updates the count of scheduled injections and repairs, and returns the previous state.
-    fn enter(&mut self, index: usize, state: State) -> State {
+    fn set_state(&mut self, index: usize, state: FaultState) -> FaultState {
         let rated = matches!(self.specs[index].trigger, Trigger::Every(_));
-        let due = |state: State| match state {
-            State::Armed(_) => !rated,
-            State::Struck(mends) => mends.is_some(),
-            State::Waits | State::Over => false,
+        let due = |state: FaultState| match state {
+            FaultState::Armed(_) => !rated,
+            FaultState::Struck(mends) => mends.is_some(),
+            FaultState::Waits | FaultState::Over => false,
         };
         let before = std::mem::replace(&mut self.states[index], state);
         self.due = self.due + u32::from(due(state)) - u32::from(due(before));
         before
     }
 
-    fn arm_by_rate(&mut self, index: usize, mean: Span, world: &mut World) {
+    fn schedule_next_arrival(&mut self, index: usize, mean: Span, world: &mut World) {
         let clock = &mut self.clocks[index];
         let mut draw = self.draws.at(Purpose::FaultArrival as u16, clock.name, clock.drawn);
         clock.drawn += 1;
@@ -197,17 +203,17 @@ impl Faults {
             let next = fixed.times.iter().find(|(at, fault)| *fault == index && *at > now);
             next.map_or(now.max(fixed.until) + wait, |(at, _)| *at)
         });
-        self.arm(index, at, world);
+        self.schedule(index, at, world);
     }
 
     /// Fixes the early arrivals of rate-based faults. Call it before the run starts.
-    pub(super) fn fix_arrivals(&mut self, arrivals: Arrivals, world: &mut World) {
+    pub(super) fn fix_arrivals(&mut self, arrivals: FixedArrivals, world: &mut World) {
         self.arrivals = Some(Arc::new(arrivals));
-        self.rearm_rates(world);
+        self.resample_arrivals(world);
     }
 
     /// Schedules a disturbance that is not a fault.
-    pub(super) fn script(&mut self, at: Time, change: Scripted, world: &mut World) {
+    pub(super) fn schedule_change(&mut self, at: Time, change: ScriptedChange, world: &mut World) {
         world.effects().queue.push(at, Event::Fault(FaultId(u32::MAX - self.scripted.len() as u32)));
         self.scripted.push(change);
     }
@@ -215,105 +221,105 @@ impl Faults {
     /// Resamples the pending arrivals of rate-based faults from another seed. All other random streams are unchanged.
     pub(super) fn reseed(&mut self, seed: u64, world: &mut World) {
         self.draws = Draws::new(seed, Purpose::COUNT);
-        self.rearm_rates(world);
+        self.resample_arrivals(world);
     }
 
-    fn rearm_rates(&mut self, world: &mut World) {
+    fn resample_arrivals(&mut self, world: &mut World) {
         for index in 0..self.specs.len() {
-            if let (Trigger::Every(mean), State::Armed(_)) = (self.specs[index].trigger, self.states[index]) {
-                self.arm_by_rate(index, mean, world);
+            if let (Trigger::Every(mean), FaultState::Armed(_)) = (self.specs[index].trigger, self.states[index]) {
+                self.schedule_next_arrival(index, mean, world);
             }
         }
     }
 
     /// Whether an injection or repair is still scheduled, not counting arrivals of rate-based faults.
-    pub(super) fn pending(&self) -> bool {
+    pub(super) fn has_pending(&self) -> bool {
         self.due > 0
     }
 
     /// Whether an injection or repair is still scheduled, ignoring repairs that `is_past` reports as having no effect.
-    pub(super) fn go_on(&self, is_past: impl Fn(Disturbance) -> bool) -> bool {
-        let past = |state: &&State| matches!(state, State::Struck(Some(mends)) if is_past(*mends));
+    pub(super) fn has_effective_pending(&self, is_past: impl Fn(Disturbance) -> bool) -> bool {
+        let past = |state: &&FaultState| matches!(state, FaultState::Struck(Some(mends)) if is_past(*mends));
         self.due > 0 && self.states.iter().filter(past).count() < self.due as usize
     }
 
     /// If the run has exactly one fault and it has yet to fire: its time, and its effect on the current cluster state.
-    pub(super) fn only_one_to_come(&self, world: &World) -> Option<(Time, Strike)> {
-        let ([spec], [State::Armed(at)]) = (&self.specs[..], &self.states[..]) else { return None };
-        let (disturbance, repair) = spec.strike(victim(spec.target, spec.kind.aim, world)?)?;
+    pub(super) fn sole_pending_fault(&self, world: &World) -> Option<(Time, Strike)> {
+        let ([spec], [FaultState::Armed(at)]) = (&self.specs[..], &self.states[..]) else { return None };
+        let (disturbance, repair) = spec.strike(resolve_target(spec.target, spec.kind.aim, world)?)?;
         Some((*at, Strike { disturbance, repair: repair.map(|(_, mends)| mends) }))
     }
 
     /// The time of the latest injection or repair. Stall detection counts from here, because a fault may have blocked
     /// the upgrade until then.
-    pub(super) const fn acted(&self) -> Time {
+    pub(super) const fn last_activity(&self) -> Time {
         self.acted
     }
 
     /// Marks a fault as finished, and schedules its next arrival if it is rate-based.
-    fn over(&mut self, index: usize, world: &mut World) {
-        self.enter(index, State::Over);
+    fn finish_fault(&mut self, index: usize, world: &mut World) {
+        self.set_state(index, FaultState::Over);
         if let Trigger::Every(mean) = self.specs[index].trigger {
-            self.arm_by_rate(index, mean, world);
+            self.schedule_next_arrival(index, mean, world);
         }
     }
 
     /// Arms the faults whose trigger is this trace event: the start of an upgrade phase, or a share of the upgrade.
-    pub(super) fn hear(&mut self, heard: &Heard, world: &mut World) {
-        if self.progress.advances(&heard.fact, world) {
+    pub(super) fn on_trace_event(&mut self, heard: &Heard, world: &mut World) {
+        if self.progress.update(&heard.fact, world) {
             for &(index, share) in Arc::clone(&self.shares).iter() {
-                if self.states[index] == State::Waits
+                if self.states[index] == FaultState::Waits
                     && self.progress.has_reached(share)
                     && let Trigger::Phase { offset, .. } = self.specs[index].trigger
                 {
-                    self.arm(index, heard.at + offset, world);
+                    self.schedule(index, heard.at + offset, world);
                 }
             }
         }
         let Fact::StepBegan { unit, phase, .. } = heard.fact else { return };
         for index in 0..self.specs.len() {
-            if self.states[index] == State::Waits
+            if self.states[index] == FaultState::Waits
                 && let Trigger::Phase { unit: wanted, phase: at, offset } = self.specs[index].trigger
                 && phase == at
-                && is_unit(wanted, unit, world)
-                && self.share(index).is_none()
+                && matches_unit(wanted, unit, world)
+                && self.progress_trigger(index).is_none()
             {
-                self.arm(index, heard.at + offset, world);
+                self.schedule(index, heard.at + offset, world);
             }
         }
     }
 
     /// Injects a fault, and returns the disturbance so that it can also be applied to the upgrade tool.
-    pub(super) fn strike(&mut self, fault: FaultId, world: &mut World) -> Option<Disturbance> {
+    pub(super) fn inject(&mut self, fault: FaultId, world: &mut World) -> Option<Disturbance> {
         if let Some(change) = self.scripted.get((u32::MAX - fault.0) as usize) {
             match *change {
-                Scripted::Disturb(disturbance) => world.disturb(disturbance),
-                Scripted::GatherClients(master) => world.gather_clients(master),
+                ScriptedChange::Disturb(disturbance) => world.disturb(disturbance),
+                ScriptedChange::GatherClients(master) => world.pin_clients_to_api_server(master),
             }
             return None;
         }
-        if self.states[fault.index()] != State::Armed(world.now()) {
+        if self.states[fault.index()] != FaultState::Armed(world.now()) {
             return None;
         }
         self.acted = world.now();
         let spec = &self.specs[fault.index()];
-        let victim = victim(spec.target, spec.kind.aim, world);
+        let victim = resolve_target(spec.target, spec.kind.aim, world);
         let Some((disturbance, repair)) = victim.and_then(|victim| spec.strike(victim)) else {
-            self.over(fault.index(), world);
+            self.finish_fault(fault.index(), world);
             return None;
         };
         self.fired[fault.index()].get_or_insert((world.now(), 0)).1 += 1;
         world.effects().facts.push(Fact::FaultStruck { fault });
         world.disturb(disturbance);
         let lasts = spec.kind.lasting.is_some();
-        self.enter(fault.index(), State::Struck(repair.map(|(_, mends)| mends)));
+        self.set_state(fault.index(), FaultState::Struck(repair.map(|(_, mends)| mends)));
         match repair {
             Some((lasting, _)) => {
                 let at = world.now() + lasting;
                 world.effects().queue.push(at, Event::Repair(fault));
             }
             // A fault that the cluster heals by itself can recur at once. A permanent fault never recurs.
-            None if !lasts => self.over(fault.index(), world),
+            None if !lasts => self.finish_fault(fault.index(), world),
             None => {}
         }
         Some(disturbance)
@@ -321,31 +327,31 @@ impl Faults {
 
     /// Repairs a fault, and returns the repair so that it can also be applied to the upgrade tool.
     pub(super) fn repair(&mut self, fault: FaultId, world: &mut World) -> Option<Disturbance> {
-        let before = self.enter(fault.index(), State::Over);
-        let State::Struck(Some(mends)) = before else { return None };
+        let before = self.set_state(fault.index(), FaultState::Over);
+        let FaultState::Struck(Some(mends)) = before else { return None };
         self.acted = world.now();
         world.effects().facts.push(Fact::FaultRepaired { fault });
         world.disturb(mends);
-        self.over(fault.index(), world);
+        self.finish_fault(fault.index(), world);
         Some(mends)
     }
 }
 
 /// A fault's kind and target, such as `bad-image at workers`.
-fn label(spec: &FaultSpec, world: &World) -> String {
+fn fault_label(spec: &FaultSpec, world: &World) -> String {
     match spec.target.label(world.spec()) {
         none if none.is_empty() => spec.kind.entry.name.to_owned(),
         target => format!("{} at {target}", spec.kind.entry.name),
     }
 }
 
-fn clocks(specs: &[FaultSpec], world: &World) -> Vec<Clock> {
-    let clock = |(index, spec)| Clock { name: clock_name(&specs[..index], spec, world), drawn: 0 };
+fn arrival_streams(specs: &[FaultSpec], world: &World) -> Vec<ArrivalStream> {
+    let clock = |(index, spec)| ArrivalStream { name: stream_name(&specs[..index], spec, world), drawn: 0 };
     specs.iter().enumerate().map(clock).collect()
 }
 
 /// Names a fault's random stream. Faults with the same kind and target get an ordinal, so that they are independent.
-fn clock_name(before: &[FaultSpec], spec: &FaultSpec, world: &World) -> Name {
+fn stream_name(before: &[FaultSpec], spec: &FaultSpec, world: &World) -> Name {
     let alike = |other: &&FaultSpec| other.kind.entry.name == spec.kind.entry.name && other.target == spec.target;
     let name = Name::new(spec.kind.entry.name).with(Name::new(&spec.target.label(world.spec())));
     match before.iter().filter(alike).count() {
@@ -355,7 +361,7 @@ fn clock_name(before: &[FaultSpec], spec: &FaultSpec, world: &World) -> Name {
 }
 
 /// Whether `unit` is the node position or node group that a fault trigger names.
-fn is_unit(wanted: PlanUnit, unit: Unit, world: &World) -> bool {
+fn matches_unit(wanted: PlanUnit, unit: Unit, world: &World) -> bool {
     match (wanted, unit) {
         (PlanUnit::Master(master), Unit::Node(node)) => world.cloud().instances()[node].master == Some(master),
         (PlanUnit::Machine { pool, slot }, Unit::Node(node)) => {
@@ -372,7 +378,7 @@ fn is_unit(wanted: PlanUnit, unit: Unit, world: &World) -> bool {
 }
 
 /// Resolves a fault's target to a concrete object. `None` if there is none now, such as no leader or no such pod.
-fn victim(target: Target, aim: Aim, world: &World) -> Option<Victim> {
+fn resolve_target(target: Target, aim: Aim, world: &World) -> Option<Victim> {
     let master = |master: MasterId| match aim {
         Aim::Node | Aim::VolumeHost => Victim::Node(world.machine_of(master)),
         Aim::Master
@@ -388,8 +394,8 @@ fn victim(target: Target, aim: Aim, world: &World) -> Option<Victim> {
     };
     let holder = |component| world.store().lease(component).0.holder.map(|(holder, _)| master(holder));
     match target {
-        Target::Master(of) => Some(master(control_plane_occupant(world, of))),
-        Target::Machine { pool, slot } => occupants(world, Some(pool)).get(slot as usize)?.map(Victim::Node),
+        Target::Master(of) => Some(master(current_replica_at(world, of))),
+        Target::Machine { pool, slot } => nodes_by_position(world, Some(pool)).get(slot as usize)?.map(Victim::Node),
         Target::Pod { app, ordinal } => world.store().pods_of(app).get(ordinal as usize).map(|pod| Victim::Pod(*pod)),
         Target::EtcdLeader => world.etcd().leader().map(|(leader, _)| master(leader)),
         Target::ControllerManagerLeader => holder(Component::ControllerManager),

@@ -71,7 +71,7 @@ impl Finding {
     pub fn description(&self) -> String {
         /// The most affected workloads that are named.
         const NAMED_MAX: usize = 5;
-        let affects = crate::base::words::first_of(&self.affects, NAMED_MAX, "more workload");
+        let affects = crate::base::words::abbreviated_list(&self.affects, NAMED_MAX, "more workload");
         let affects = (!self.affects.is_empty()).then(|| format!("Also affects {affects}."));
         let parts = [Some(self.explanation), self.details.as_deref(), affects.as_deref()];
         parts.into_iter().flatten().collect::<Vec<_>>().join(" ")

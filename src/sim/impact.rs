@@ -11,7 +11,7 @@ use crate::world::messages::fact::Unit;
 
 /// How long after the last control-plane step a leader failover or API reconnection can still begin because of that
 /// step. An estimate: the longest graceful shutdown of an API server.
-const LAST_HANDOVER: Span = Span::secs(60);
+const HANDOVER_GRACE_PERIOD: Span = Span::secs(60);
 
 /// The harm to one workload's clients. Each figure is the highest among its client groups.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -24,7 +24,7 @@ pub(crate) struct Harm {
 
 impl Harm {
     /// Raises each figure to that of `other`.
-    pub(crate) fn include(&mut self, other: Harm) {
+    pub(crate) fn merge_max(&mut self, other: Harm) {
         *self = Harm { at_risk: self.at_risk.max(other.at_risk), outage: self.outage.max(other.outage) };
     }
 }
@@ -50,7 +50,7 @@ impl Simulation {
         for (group, ledger) in self.world.traffic().ledgers().entries() {
             let harm = Harm { at_risk: ledger.exposed, outage: ledger.longest_outage };
             if harm != Harm::default() {
-                workloads.entry(self.world.spec().groups[group].app).or_default().include(harm);
+                workloads.entry(self.world.spec().groups[group].app).or_default().merge_max(harm);
             }
         }
         // A proof needs nothing else from a run without harm.
@@ -64,7 +64,9 @@ impl Simulation {
         };
         let steps: Vec<&StepSpan> = self.figures.steps.iter().filter(is_control_plane).collect();
         let is_planned = |handover: &&Handover| {
-            steps.iter().any(|step| (step.start..=step.end.unwrap_or(now) + LAST_HANDOVER).contains(&handover.from))
+            steps
+                .iter()
+                .any(|step| (step.start..=step.end.unwrap_or(now) + HANDOVER_GRACE_PERIOD).contains(&handover.from))
         };
         Impact {
             workloads,

@@ -23,7 +23,7 @@ fn every_strategy_upgrades_old_and_cordoned_nodes() {
         let with = |version| parse("old", &CLUSTER.replace("OLDEST", version), &[], Some(strategy.entry.name)).ok();
         let scenario = ["1.31.0", "1.32.0", "1.33.0"].into_iter().find_map(with).expect("one of them is valid");
         let mut run = Simulation::new(&scenario, 1, false).expect("it starts");
-        run.go(&scenario, Watch::default()).expect("it runs");
+        run.run_event_loop(&scenario, Watch::default()).expect("it runs");
         let workers = run.world.cloud().instances().iter().filter(|it| it.running && it.pool.is_some());
         let old = workers.filter(|it| it.version != scenario.spec.control_plane.to);
         left_behind.extend(old.map(|it| format!("{}: {}", strategy.entry.name, it.label)));

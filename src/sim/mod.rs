@@ -5,19 +5,19 @@ mod branch;
 pub mod caveats;
 #[cfg(test)]
 mod controller_limits_tests;
-#[cfg(test)]
-mod elisions;
+mod early_stop;
 mod end_state;
+mod evaluate;
 pub(crate) mod evidence;
 mod existing;
 mod faults;
 pub mod findings;
-mod follow;
 pub(crate) mod impact;
 #[cfg(test)]
 mod initial_nodes_tests;
-mod judge;
-mod occupants;
+mod node_positions;
+#[cfg(test)]
+mod optimization_tests;
 pub mod outcome;
 mod progress;
 mod record;
@@ -27,13 +27,13 @@ mod state;
 pub mod sweep;
 
 pub use branch::{Begun, Held};
+pub use early_stop::Calm;
 pub(crate) use existing::existing_problems;
-pub(crate) use faults::{Arrivals, Scripted};
-pub use follow::Calm;
+pub(crate) use faults::{FixedArrivals, ScriptedChange};
 pub use outcome::Outcome;
 pub use simulation::{Finished, InternalError, Simulation, Watch, run, settles_within};
 pub(crate) use simulation::{Needs, run_for};
-pub(crate) use state::Grain;
+pub(crate) use state::Granularity;
 pub use sweep::{Sweep, sweep};
 
 /// Version of the simulation model. The same version, scenario and seed always give the same digest.

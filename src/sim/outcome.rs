@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::caveats::{ASSUMPTION, Caveats, GAP};
-use super::evidence::Workloads;
+use super::evidence::EvidenceByWorkload;
 use super::findings::{Finding, ObjectName};
 use crate::world::messages::fact::Loss;
 
@@ -55,7 +55,7 @@ pub struct Outcome {
     /// simulation of the upgrade completed.
     pub safe_workloads: Vec<ObjectName>,
     #[serde(skip)]
-    pub(crate) workloads: Workloads,
+    pub(crate) workloads: EvidenceByWorkload,
     /// The gaps and assumptions that limit the verdict.
     #[serde(flatten)]
     pub caveats: Caveats,
@@ -312,7 +312,7 @@ impl Requests {
     pub(crate) fn loss_message(&self, loss: Loss) -> Option<String> {
         let count = *self.by_cause.get(loss.name())?;
         let lost = if count == 1 { "request was" } else { "requests were" };
-        Some(format!("{count} {lost} lost ({}); cause: {}", loss.meaning(), loss.name()))
+        Some(format!("{count} {lost} lost ({}); cause: {}", loss.description(), loss.name()))
     }
 
     /// The loss cause that a `no-loss` violation of the same run reports.

@@ -10,26 +10,26 @@ use crate::world::messages::fact::{Fact, StepPhase, Unit};
 
 /// The upgrade's progress through the workers that the upgraded node pools had at the start.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Progress {
+pub(super) struct UpgradeProgress {
     /// For each initial node, whether it is a worker that the upgrade has yet to process.
     is_pending: Vec<bool>,
     total: u64,
     done: u64,
 }
 
-impl Progress {
+impl UpgradeProgress {
     /// The progress at time zero.
-    pub(super) fn new(world: &World) -> Progress {
+    pub(super) fn new(world: &World) -> UpgradeProgress {
         let pools = world.cloud().instances().iter().map(|instance| instance.pool);
         let is_pending: Vec<bool> =
             pools.map(|pool| pool.is_some_and(|pool| world.spec().pools[pool].upgrade)).collect();
         let total = is_pending.iter().filter(|is_pending| **is_pending).count() as u64;
-        Progress { is_pending, total, done: 0 }
+        UpgradeProgress { is_pending, total, done: 0 }
     }
 
     /// Updates the progress with a trace event, and returns whether it advanced.
     #[inline]
-    pub(super) fn advances(&mut self, fact: &Fact, world: &World) -> bool {
+    pub(super) fn update(&mut self, fact: &Fact, world: &World) -> bool {
         let (Fact::StepEnded { unit: Unit::Node(node), phase: StepPhase::Draining, .. }
         | Fact::StepBegan { unit: Unit::Node(node), phase: StepPhase::Transition, .. }
         | Fact::MachineStopping { node }) = *fact

@@ -12,7 +12,7 @@ use crate::world::messages::fact::Fact;
 
 /// Collects the trace while a run is in progress.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Recorder {
+pub(super) struct TraceRecorder {
     records: Vec<Heard>,
     /// For each event, the event that scheduled it, or itself if none did. Events scheduled by one step have
     /// consecutive numbers.
@@ -26,7 +26,7 @@ pub(super) struct Recorder {
 }
 
 /// Interval between samples of the etcd logs. They grow with every write, but charts need no finer resolution.
-const LOGS_EVERY: Span = Span::secs(1);
+const ETCD_SAMPLE_INTERVAL: Span = Span::secs(1);
 
 /// In a run with more nodes than this and more than [`DETAILED_PODS_MAX`] pods, routine kube-proxy syncs are not
 /// recorded. Their number is nodes times endpoint changes, which takes gigabytes at 1,000 nodes.
@@ -36,20 +36,20 @@ const DETAILED_PODS_MAX: usize = 3_000;
 
 /// Whether to leave the trace events of one simulation event out of the trace: in a large cluster, a kube-proxy sync
 /// that does not itself start or end a risk to requests.
-pub(super) fn is_routine(facts: &[Fact], world: &World) -> bool {
+pub(super) fn is_routine_proxy_sync(facts: &[Fact], world: &World) -> bool {
     world.cloud().instances().len() > DETAILED_NODES_MAX
         && world.store().pods().len() > DETAILED_PODS_MAX
         && facts.iter().all(|fact| matches!(fact, Fact::RulesProgrammed { .. }))
 }
 
-impl Recorder {
-    pub(super) fn scheduled(&mut self, by: u64, first: u64, end: u64) {
+impl TraceRecorder {
+    pub(super) fn record_parent(&mut self, by: u64, first: u64, end: u64) {
         let nobody = self.parents.len() as u32..first as u32;
         self.parents.extend(nobody);
         self.parents.resize(end as usize, by as u32);
     }
 
-    pub(super) fn hear(&mut self, heard: Heard, world: &World) {
+    pub(super) fn record(&mut self, heard: Heard, world: &World) {
         if let Fact::RulesProgrammed { node, app } = heard.fact {
             let behind = world.slices_missed(node, app);
             if behind > 0 {
@@ -63,11 +63,11 @@ impl Recorder {
     }
 
     /// Samples the etcd members' logs if a sample is due.
-    pub(super) fn look(&mut self, now: Time, etcd: &Etcd) {
+    pub(super) fn sample_etcd_logs(&mut self, now: Time, etcd: &Etcd) {
         if now < self.look_from {
             return;
         }
-        self.look_from = now + LOGS_EVERY;
+        self.look_from = now + ETCD_SAMPLE_INTERVAL;
         let logs: Vec<(u64, u64)> = etcd.logs(now).collect();
         if self.logs.last().is_none_or(|(_, before)| *before != logs) {
             self.logs.push((now, logs));
@@ -75,7 +75,7 @@ impl Recorder {
     }
 
     /// Builds the finished trace, with human-readable names.
-    pub(super) fn trace(self, world: &World, faults: Vec<String>) -> Trace {
+    pub(super) fn into_trace(self, world: &World, faults: Vec<String>) -> Trace {
         let event = |place: usize| self.records[place].event;
         let begins = |place: &usize| *place == 0 || event(place - 1) != event(*place);
         let mut by_event: Vec<u32> = (0..self.records.len()).filter(begins).map(|place| place as u32).collect();
@@ -85,31 +85,31 @@ impl Recorder {
             records: self.records,
             parents: self.parents,
             by_event,
-            names: Names { faults, ..names(world) },
+            names: Names { faults, ..display_names(world) },
             end: world.now(),
             versions: instances.iter().map(|instance| instance.version).collect(),
             hosts: world.store().pods().ids().map(|pod| world.store().pods().now(pod).node).collect(),
             masters: world.spec().control_plane.replicas,
             behind: self.behind,
             logs: self.logs,
-            rates: rates(world),
+            rates: request_rates(world),
         }
     }
 }
 
 /// The most request rate changes that a trace keeps. Periodic traffic over many days has more than a chart can show.
-const RATES_MAX: usize = 10_000;
+const MAX_RATE_CHANGES: usize = 10_000;
 
 /// The total request rate of all clients, at each time that it changes.
-fn rates(world: &World) -> Vec<(Time, Rate)> {
+fn request_rates(world: &World) -> Vec<(Time, Rate)> {
     let groups = &world.spec().groups;
     let all = |at: Time| groups.iter().fold(0_u64, |sum, group| sum.saturating_add(group.rate_at(at).micros()));
     let next = |at: Time| groups.iter().filter_map(|group| group.next_change(at)).min();
     let moments = std::iter::successors(Some(Time::ZERO), |at| next(*at).filter(|at| *at < world.now()));
-    moments.take(RATES_MAX).map(|at| (at, Rate::from_micros(all(at)))).collect()
+    moments.take(MAX_RATE_CHANGES).map(|at| (at, Rate::from_micros(all(at)))).collect()
 }
 
-fn names(world: &World) -> Names {
+fn display_names(world: &World) -> Names {
     let (spec, store, instances) = (world.spec(), world.store(), world.cloud().instances());
     let nodes: IdVec<NodeId, String> = instances.iter().map(|instance| instance.label.clone()).collect();
     let pods: IdVec<PodId, String> = store.pods().ids().map(|pod| store.pod_label(pod, spec)).collect();
@@ -135,11 +135,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_event_is_kept_with_the_one_that_pushed_it() {
-        let mut recorder = Recorder::default();
-        recorder.scheduled(0, 1, 4);
-        recorder.scheduled(2, 4, 4);
-        recorder.scheduled(3, 4, 5);
+    fn each_event_records_the_event_that_scheduled_it() {
+        let mut recorder = TraceRecorder::default();
+        recorder.record_parent(0, 1, 4);
+        recorder.record_parent(2, 4, 4);
+        recorder.record_parent(3, 4, 5);
         assert_eq!(recorder.parents, [0, 0, 0, 0, 3]);
     }
 }

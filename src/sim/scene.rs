@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::occupants::{control_plane_occupant, occupants};
+use super::node_positions::{current_replica_at, nodes_by_position};
 use super::simulation::Simulation;
 use crate::base::{Id, IdVec};
 use crate::fault::Target;
@@ -14,7 +14,7 @@ use crate::world::store::{Component, NodeReady};
 
 /// Counts of peers are capped at this value when targets are compared: a workload with two other Ready pods keeps
 /// serving.
-pub(super) const ENOUGH: u32 = 2;
+pub(super) const PEER_COUNT_CAP: u32 = 2;
 
 /// The upgrade status of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -75,7 +75,7 @@ pub enum Situation {
 pub struct Scene<'r> {
     run: &'r Simulation,
     likeness: &'r IdVec<AppId, u32>,
-    progress: Reached,
+    progress: NodeUpgradeStatus,
     /// The node at each position of each node pool.
     machines: IdVec<PoolId, Vec<Option<NodeId>>>,
     ready: IdVec<AppId, u32>,
@@ -84,36 +84,36 @@ pub struct Scene<'r> {
 }
 
 /// The upgrade status of each node position in each node group, control plane first.
-pub(super) struct Reached(Vec<Vec<Progress>>);
+pub(super) struct NodeUpgradeStatus(Vec<Vec<Progress>>);
 
-impl Reached {
-    fn group(pool: Option<PoolId>) -> usize {
+impl NodeUpgradeStatus {
+    fn group_index(pool: Option<PoolId>) -> usize {
         pool.map_or(0, |pool| pool.index() + 1)
     }
 
-    pub(super) fn of(&self, pool: Option<PoolId>, slot: u32) -> Progress {
-        self.0[Reached::group(pool)].get(slot as usize).copied().unwrap_or(Progress::Ahead)
+    pub(super) fn status_of(&self, pool: Option<PoolId>, slot: u32) -> Progress {
+        self.0[NodeUpgradeStatus::group_index(pool)].get(slot as usize).copied().unwrap_or(Progress::Ahead)
     }
 }
 
 impl Simulation {
-    pub(super) fn reached(&self) -> Reached {
+    pub(super) fn node_upgrade_status(&self) -> NodeUpgradeStatus {
         let mut groups = vec![Vec::new(); self.world.spec().pools.len() + 1];
         let touches = |phase| !matches!(phase, StepPhase::Premarked | StepPhase::SurgeWait);
         for step in self.figures.steps.iter().filter(|step| touches(step.phase)) {
             let Unit::Node(node) = step.unit else { continue };
             let machine = &self.world.cloud().instances()[node];
-            let (group, slot) = (&mut groups[Reached::group(machine.pool)], machine.slot as usize);
+            let (group, slot) = (&mut groups[NodeUpgradeStatus::group_index(machine.pool)], machine.slot as usize);
             group.resize(group.len().max(slot + 1), Progress::Ahead);
             group[slot] = if step.end.is_some() { Progress::Behind } else { Progress::UnderWay };
         }
-        Reached(groups)
+        NodeUpgradeStatus(groups)
     }
 
     /// Takes a snapshot of the fault targets. `likeness` gives each workload's equivalence class.
     pub fn scene<'r>(&'r self, likeness: &'r IdVec<AppId, u32>) -> Scene<'r> {
-        let (instances, progress) = (self.world.cloud().instances(), self.reached());
-        let machines = self.world.spec().pools.ids().map(|pool| occupants(&self.world, Some(pool)));
+        let (instances, progress) = (self.world.cloud().instances(), self.node_upgrade_status());
+        let machines = self.world.spec().pools.ids().map(|pool| nodes_by_position(&self.world, Some(pool)));
         let store = self.world.store();
         let ready = |app: AppId| {
             let pods = store.pods_of(app).iter();
@@ -136,21 +136,23 @@ impl Scene<'_> {
     pub fn ahead(&self, group: Option<PoolId>) -> u32 {
         let spec = self.run.world.spec();
         let all = group.map_or(spec.control_plane.replicas, |pool| spec.pools[pool].count);
-        let touched =
-            self.progress.0[Reached::group(group)].iter().filter(|came| **came != Progress::Ahead).count() as u32;
-        all.saturating_sub(touched).min(ENOUGH)
+        let touched = self.progress.0[NodeUpgradeStatus::group_index(group)]
+            .iter()
+            .filter(|came| **came != Progress::Ahead)
+            .count() as u32;
+        all.saturating_sub(touched).min(PEER_COUNT_CAP)
     }
 
     /// The current state of a fault target.
     pub fn of(&self, target: Target) -> Situation {
         match target {
-            Target::Machine { pool, slot } => self.machine(pool, slot),
+            Target::Machine { pool, slot } => self.worker_situation(pool, slot),
             Target::Pod { app, ordinal } => {
                 let pod = self.run.world.store().pods_of(app).get(ordinal as usize);
-                pod.map_or(Situation::Alone, |pod| self.pod(*pod))
+                pod.map_or(Situation::Alone, |pod| self.pod_situation(*pod))
             }
-            Target::App(app) => Situation::App(self.likeness[app], self.ready[app].min(ENOUGH)),
-            Target::Master(master) => self.master(control_plane_occupant(&self.run.world, master)),
+            Target::App(app) => Situation::App(self.likeness[app], self.ready[app].min(PEER_COUNT_CAP)),
+            Target::Master(master) => self.control_plane_situation(current_replica_at(&self.run.world, master)),
             Target::EtcdLeader
             | Target::ControllerManagerLeader
             | Target::SchedulerLeader
@@ -170,23 +172,23 @@ impl Scene<'_> {
         pods.iter().map(|pod| self.run.world.store().pods().app(*pod)).collect()
     }
 
-    fn pod(&self, pod: PodId) -> Situation {
+    fn pod_situation(&self, pod: PodId) -> Situation {
         let object = self.run.world.store().pods().now(pod);
         let host = object.node.map(|node| &self.run.world.cloud().instances()[node]);
         let elsewhere = self.ready[object.app] - u32::from(object.is_healthy());
         Situation::Pod {
             app: self.likeness[object.app],
             ready: object.is_healthy(),
-            elsewhere: elsewhere.min(ENOUGH),
-            progress: host.map_or(Progress::Ahead, |host| self.progress.of(host.pool, host.slot)),
+            elsewhere: elsewhere.min(PEER_COUNT_CAP),
+            progress: host.map_or(Progress::Ahead, |host| self.progress.status_of(host.pool, host.slot)),
             neighbours: match (self.run.world.spec().apps[object.app].volume.is_some(), object.node) {
-                (true, Some(node)) => self.neighbours(node),
-                _ => ENOUGH,
+                (true, Some(node)) => self.ready_zone_peers(node),
+                _ => PEER_COUNT_CAP,
             },
         }
     }
 
-    fn machine(&self, pool: PoolId, slot: u32) -> Situation {
+    fn worker_situation(&self, pool: PoolId, slot: u32) -> Situation {
         let Some(Some(node)) = self.machines[pool].get(slot as usize) else { return Situation::Alone };
         let store = self.run.world.store();
         let mut here: BTreeMap<AppId, u32> = BTreeMap::new();
@@ -194,30 +196,31 @@ impl Scene<'_> {
             let object = store.pods().now(*pod);
             *here.entry(object.app).or_default() += u32::from(object.is_healthy());
         }
-        let elsewhere = |(app, here): (&AppId, &u32)| ((self.ready[*app] - here).min(ENOUGH), self.likeness[*app]);
+        let elsewhere =
+            |(app, here): (&AppId, &u32)| ((self.ready[*app] - here).min(PEER_COUNT_CAP), self.likeness[*app]);
         let all: Vec<(u32, u32)> = here.iter().filter(|(_, here)| **here > 0).map(elsewhere).collect();
-        let fewest = all.iter().map(|(elsewhere, _)| *elsewhere).min().unwrap_or(ENOUGH);
+        let fewest = all.iter().map(|(elsewhere, _)| *elsewhere).min().unwrap_or(PEER_COUNT_CAP);
         let mut apps: Vec<u32> = all.into_iter().filter(|(count, _)| *count == fewest).map(|(_, app)| app).collect();
         apps.sort_unstable();
         apps.dedup();
-        let (progress, neighbours) = (self.progress.of(Some(pool), slot), self.neighbours(*node));
+        let (progress, neighbours) = (self.progress.status_of(Some(pool), slot), self.ready_zone_peers(*node));
         Situation::Machine { group: pool, neighbours, progress, elsewhere: fewest, apps }
     }
 
-    /// The number of other Ready nodes in the same pool and zone, capped at `ENOUGH`.
-    fn neighbours(&self, node: NodeId) -> u32 {
+    /// The number of other Ready nodes in the same pool and zone, capped at `PEER_COUNT_CAP`.
+    fn ready_zone_peers(&self, node: NodeId) -> u32 {
         let instances = self.run.world.cloud().instances();
         let place = |node: NodeId| (instances[node].pool, instances[node].zone);
-        self.ready_in.get(&place(node)).map_or(0, |ready| ready.saturating_sub(1)).min(ENOUGH)
+        self.ready_in.get(&place(node)).map_or(0, |ready| ready.saturating_sub(1)).min(PEER_COUNT_CAP)
     }
 
-    fn master(&self, master: MasterId) -> Situation {
+    fn control_plane_situation(&self, master: MasterId) -> Situation {
         let world = &self.run.world;
         let holds = |component| world.store().lease(component).0.holder.is_some_and(|(holder, _)| holder == master);
         let leads = world.etcd().leader().is_some_and(|(leader, _)| leader == master);
-        let others = world.replicas().filter(|other| *other != master);
+        let others = world.control_plane_replicas().filter(|other| *other != master);
         Situation::Master {
-            progress: self.progress.of(None, master.0),
+            progress: self.progress.status_of(None, master.0),
             leads: [leads, holds(Component::ControllerManager), holds(Component::Scheduler)],
             others: others.filter(|other| world.etcd().serves(*other)).count() as u32,
         }
@@ -240,7 +243,7 @@ pub fn likeness(spec: &Spec) -> IdVec<AppId, u32> {
     let number = |app: AppId| {
         let mut own = spec.apps[app].clone();
         own.name.clear();
-        own.replicas = own.replicas.min(ENOUGH + 1);
+        own.replicas = own.replicas.min(PEER_COUNT_CAP + 1);
         (own.cpu, own.memory) = (0, 0);
         let next = known.len() as u32;
         *known.entry(format!("{own:?} {:?} {:?}", budgets[app], clients[app])).or_insert(next)

@@ -4,19 +4,19 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::actors::{Drivers, with_causes};
+use super::actors::{ActorRunners, append_root_causes};
+use super::evaluate;
 use super::existing;
-use super::faults::Faults;
-use super::judge;
+use super::faults::FaultInjector;
 use super::outcome::Outcome;
-use super::record::{self, Recorder};
+use super::record::{self, TraceRecorder};
 use crate::base::{IdVec, Name, Ratio, Span, Time};
 use crate::engine::Dist;
 use crate::observe::Heard;
 use crate::observe::availability;
 use crate::observe::digest::{Digest, Named};
 use crate::observe::figures::{Demand, Figures};
-use crate::observe::harm::{Harms, State};
+use crate::observe::harm::{ImpactTracker, RunState};
 use crate::observe::identities::Identities;
 use crate::observe::invariants::{Broken, Invariants};
 use crate::observe::laws::Ending;
@@ -30,19 +30,19 @@ use crate::world::messages::fact::Fact;
 use crate::world::spec::{AppSpec, BudgetSpec, MachineSpec, NodeGroupSpec, Spec};
 
 /// More events than this at one simulated instant indicate an infinite loop in the model.
-const EVENTS_AT_ONCE_MAX: u64 = 1_000_000;
+const MAX_EVENTS_PER_INSTANT: u64 = 1_000_000;
 
 /// Number of events between progress reports, typically a few milliseconds of wall-clock time.
-const LOOK_UP: u64 = 16_384;
+const EVENTS_PER_PROGRESS_REPORT: u64 = 16_384;
 
 /// Twice the longest wait of any recurring process, which is the kubelet's restart back-off (`MaxContainerBackOff`).
-const CYCLE_MAX: Span = Span::mins(10);
+const MIN_STALL_TIMEOUT: Span = Span::mins(10);
 /// Upper bound on one cycle of a background actor. The cluster-autoscaler gives up on a node after 15 min and backs off
 /// from its group for up to 30 min. Node auto-repair drains for an hour.
-const BESIDE_CYCLE: Span = Span::mins(60);
+const MAX_BACKGROUND_CYCLE: Span = Span::mins(60);
 
 /// The event number given to trace events that occur before the first or after the last simulation event.
-const OUTSIDE: u64 = u32::MAX as u64;
+const NO_EVENT: u64 = u32::MAX as u64;
 
 /// Options for tracing, monitoring and cancelling a run.
 #[derive(Clone, Copy, Default)]
@@ -94,7 +94,7 @@ pub enum InternalError {
 
 /// The simulation limit that ended a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Limit {
+pub(super) enum LimitReached {
     /// The run ended without reaching a limit.
     None,
     /// The simulated time limit.
@@ -109,23 +109,23 @@ pub struct Simulation {
     pub(super) world: World,
     /// What was wrong with the cluster at time zero.
     pub(super) existing_problems: Arc<[String]>,
-    pub(super) drivers: Drivers,
-    pub(super) faults: Faults,
+    pub(super) drivers: ActorRunners,
+    pub(super) faults: FaultInjector,
     pub(super) figures: Figures,
     /// The harm attributed to each workload. `None` if only totals are needed, unless the verdict depends on which
     /// workload is harmed.
-    pub(super) harms: Option<Box<Harms>>,
+    pub(super) harms: Option<Box<ImpactTracker>>,
     accepts_findings: bool,
     pub(super) own: Watched,
     invariants: Invariants,
     digest: Digest,
-    recorder: Option<Recorder>,
+    recorder: Option<TraceRecorder>,
     demands: Arc<[Demand]>,
     /// An upgrade that only waits for a change counts as stalled after this long without progress.
     stall_after: Span,
     /// Whether to compute only the parts of the outcome that a proof aggregates.
     pub(super) brief: bool,
-    names: Arc<Names>,
+    names: Arc<NameHashes>,
     pub(super) events: u64,
     pub(super) seed: u64,
     /// The current instant and the number of events processed at it, to detect infinite loops.
@@ -134,7 +134,7 @@ pub struct Simulation {
 
 /// Precomputed name hashes of workloads, client groups, node pools and synthetic probes, for the digest.
 #[derive(Clone, Debug)]
-struct Names {
+struct NameHashes {
     apps: IdVec<AppId, Name>,
     groups: IdVec<GroupId, Name>,
     pools: IdVec<PoolId, Name>,
@@ -142,9 +142,9 @@ struct Names {
 }
 
 /// Resolves object ids to stable names for the digest.
-struct NamedWorld<'a>(&'a World, &'a Names);
+struct NameResolver<'a>(&'a World, &'a NameHashes);
 
-impl Named for NamedWorld<'_> {
+impl Named for NameResolver<'_> {
     fn pod(&self, pod: PodId) -> Name {
         self.0.store().pods().name(pod)
     }
@@ -202,9 +202,9 @@ impl Simulation {
     /// If the cluster cannot become healthy.
     pub fn new(scenario: &Scenario, seed: u64, trace: bool) -> Result<Simulation, InternalError> {
         let spec = Arc::clone(&scenario.spec);
-        let mut world = World::begin_with(Arc::clone(&spec), Arc::clone(&scenario.layout), seed)?;
-        let drivers = Drivers::new(scenario, &mut world);
-        let faults = Faults::new(scenario, &mut world);
+        let mut world = World::with_layout(Arc::clone(&spec), Arc::clone(&scenario.layout), seed)?;
+        let drivers = ActorRunners::new(scenario, &mut world);
+        let faults = FaultInjector::new(scenario, &mut world);
         let mut figures = Figures::new(
             spec.control_plane.replicas,
             world.etcd().leader().map_or(0, |(_, term)| term),
@@ -213,15 +213,15 @@ impl Simulation {
         figures.identities = Identities::begin(world.store(), &spec);
         let group =
             |group: &crate::world::spec::GroupSpec| Name::new(&spec.apps[group.app].name).with(Name::new(&group.name));
-        let names = Names {
+        let names = NameHashes {
             apps: spec.apps.iter().map(|app| Name::new(&app.name)).collect(),
             groups: spec.groups.iter().map(group).collect(),
             pools: spec.pools.iter().map(|pool| Name::new(&pool.name)).collect(),
             probes: spec.probes.iter().map(|probe| Name::new(&probe.name)).collect(),
         };
         let mut simulation = Simulation {
-            demands: demands(&spec),
-            existing_problems: existing::problems(&world).into(),
+            demands: pdb_requirements(&spec),
+            existing_problems: existing::describe_problems(&world).into(),
             stall_after: settles_within(&spec),
             world,
             drivers,
@@ -232,7 +232,7 @@ impl Simulation {
             own: Watched::new(scenario.own.laws()),
             invariants: Invariants::new(&spec),
             digest: Digest::default(),
-            recorder: trace.then(Recorder::default),
+            recorder: trace.then(TraceRecorder::default),
             brief: false,
             names: Arc::new(names),
             events: 0,
@@ -241,63 +241,67 @@ impl Simulation {
         };
         // Pass the trace events that describe the initial state to the observers.
         let pushed = simulation.world.effects().queue.pushed();
-        simulation.hear(OUTSIDE, pushed)?;
-        simulation.ask_own(OUTSIDE);
+        simulation.notify_observers(NO_EVENT, pushed)?;
+        simulation.check_custom_invariants(NO_EVENT);
         Ok(simulation)
     }
 
     /// Omits the results that a proof does not aggregate: latencies, requests in flight at the end, per-workload
     /// statistics and upgrade steps.
-    pub(crate) fn briefly(mut self) -> Simulation {
+    pub(crate) fn without_details(mut self) -> Simulation {
         self.brief = true;
         self.limited_to(Needs::Totals)
     }
 
     fn limited_to(mut self, needs: Needs) -> Simulation {
         self.harms = self.harms.filter(|_| needs == Needs::Findings || self.accepts_findings);
-        self.world.forgo_latencies();
+        self.world.disable_latency_recording();
         self
     }
 
-    pub(super) fn go(&mut self, scenario: &Scenario, watch: Watch<'_>) -> Result<(Ending, Limit), InternalError> {
+    pub(super) fn run_event_loop(
+        &mut self,
+        scenario: &Scenario,
+        watch: Watch<'_>,
+    ) -> Result<(Ending, LimitReached), InternalError> {
         let horizon = Time::ZERO + scenario.spec.horizon;
         let mut end = Time::NEVER;
         let mut ending = None;
         loop {
             let next = self.world.effects().queue.next_time().unwrap_or(Time::NEVER);
             if ending.is_none()
-                && let Some((at, found)) = self.ending(next)
+                && let Some((at, found)) = self.upgrade_ending(next)
             {
                 end = at + scenario.spec.tail;
                 ending = Some((at, found));
             }
             if next > end.min(horizon) || next == Time::NEVER {
-                let last = self.last_moment(ending.as_ref().map(|(at, _)| *at), end);
+                let last = self.stop_time(ending.as_ref().map(|(at, _)| *at), end);
                 if next > last.min(horizon) || next == Time::NEVER {
                     let (ending, limit) = match ending {
-                        Some((_, ending)) => (ending, Limit::None),
-                        None => (Ending::Horizon(self.drivers.blocker(&self.world)), Limit::Horizon),
+                        Some((_, ending)) => (ending, LimitReached::None),
+                        None => (Ending::Horizon(self.drivers.describe_blocker(&self.world)), LimitReached::Horizon),
                     };
-                    self.close(last.min(horizon))?;
+                    self.end_at(last.min(horizon))?;
                     return Ok((ending, limit));
                 }
             }
             if self.events >= scenario.limits.events {
                 let ending = ending.map(|(_, ending)| ending);
-                let ending = ending.unwrap_or_else(|| Ending::Horizon(self.drivers.blocker(&self.world)));
-                self.close(self.world.now())?;
-                return Ok((ending, Limit::Events));
+                let ending = ending.unwrap_or_else(|| Ending::Horizon(self.drivers.describe_blocker(&self.world)));
+                self.end_at(self.world.now())?;
+                return Ok((ending, LimitReached::Events));
             }
             self.step_next()?;
-            if watch.is_stopped() || self.events.is_multiple_of(LOOK_UP) {
-                self.look_up(watch)?;
+            if watch.is_stopped() || self.events.is_multiple_of(EVENTS_PER_PROGRESS_REPORT) {
+                self.report_progress(watch)?;
             }
         }
     }
 
     /// When to stop a run whose upgrade finished at `ended` and whose observation period lasts until `end`. The run is
     /// extended while an unavailable workload can still recover. The result does not depend on client traffic.
-    fn last_moment(&self, ended: Option<Time>, end: Time) -> Time {
+    fn stop_time(&self, ended: Option<Time>, end: Time) -> Time {
         let is_down = || availability::down(&self.figures, self.world.spec()).next().is_some();
         match ended {
             Some(at) if is_down() => end.max(at + self.stall_after),
@@ -307,7 +311,7 @@ impl Simulation {
     }
 
     /// Reports progress, and returns an error if the run was cancelled.
-    pub(super) fn look_up(&self, watch: Watch<'_>) -> Result<(), InternalError> {
+    pub(super) fn report_progress(&self, watch: Watch<'_>) -> Result<(), InternalError> {
         if let Some(progress) = watch.progress {
             progress(self.world.now().secs_f64());
         }
@@ -320,24 +324,25 @@ impl Simulation {
     /// When and how the upgrade ended, if it does so before the event at `next`. Unrelated events, such as client
     /// traffic, do not affect the time of a stall.
     #[inline]
-    pub(super) fn ending(&mut self, next: Time) -> Option<(Time, Ending)> {
-        let goes_on = self.drivers.ended().is_none() && next <= self.figures.last_progress + self.stall_after;
+    pub(super) fn upgrade_ending(&mut self, next: Time) -> Option<(Time, Ending)> {
+        let goes_on = self.drivers.upgrade_result().is_none() && next <= self.figures.last_progress + self.stall_after;
         if goes_on { None } else { self.end_or_stall(next) }
     }
 
     fn end_or_stall(&self, next: Time) -> Option<(Time, Ending)> {
         let now = self.world.now();
-        if let Some(ended) = self.drivers.ended() {
+        if let Some(ended) = self.drivers.upgrade_result() {
             let ending = match ended {
                 Ok(()) => Ending::Completed,
-                Err(why) => Ending::Failed(with_causes(why.clone(), &self.world)),
+                Err(why) => Ending::Failed(append_root_causes(why.clone(), &self.world)),
             };
             return Some((now, ending));
         }
-        let others = if self.drivers.has_alarm_beside() { BESIDE_CYCLE } else { Span::ZERO };
-        let given_up = self.figures.last_progress.max(self.faults.acted()) + self.stall_after + others;
-        let waits = !self.drivers.has_alarm() && !self.faults.pending() && self.drivers.has_plan();
-        (waits && next > given_up).then(|| (now.max(given_up), Ending::Stalled(self.drivers.blocker(&self.world))))
+        let others = if self.drivers.has_background_wakeup() { MAX_BACKGROUND_CYCLE } else { Span::ZERO };
+        let given_up = self.figures.last_progress.max(self.faults.last_activity()) + self.stall_after + others;
+        let waits = !self.drivers.has_pending_wakeup() && !self.faults.has_pending() && self.drivers.has_upgrade_tool();
+        (waits && next > given_up)
+            .then(|| (now.max(given_up), Ending::Stalled(self.drivers.describe_blocker(&self.world))))
     }
 
     #[inline(always)]
@@ -345,82 +350,82 @@ impl Simulation {
         let Some(popped) = self.world.effects().queue.pop() else { return Ok(()) };
         let (seq, pushed) = (popped.seq, self.world.effects().queue.pushed());
         self.events += 1;
-        self.count_at_once(popped.at)?;
+        self.check_zero_time_loop(popped.at)?;
         if let Some(outside) = self.world.step(popped) {
-            self.step_outside(outside);
+            self.handle_actor_or_fault_event(outside);
         }
         if self.world.has_changes() {
             let changes = self.world.take_changes();
             if changes.is_something() {
-                self.drivers.something_changed(&changes, &mut self.world);
+                self.drivers.on_cluster_change(&changes, &mut self.world);
             }
         }
         if self.recorder.is_none() && self.world.effects().facts.is_empty() {
             return Ok(());
         }
-        self.hear(seq, pushed)
+        self.notify_observers(seq, pushed)
     }
 
     #[inline(never)]
-    fn step_outside(&mut self, outside: Outside) {
+    fn handle_actor_or_fault_event(&mut self, outside: Outside) {
         match outside {
-            Outside::Alarm { actor, alarm } => self.drivers.alarm(actor, alarm, &mut self.world),
+            Outside::Alarm { actor, alarm } => self.drivers.on_timer(actor, alarm, &mut self.world),
             Outside::Answer { actor, order, result } => {
-                self.drivers.answer(actor, order, result, &mut self.world);
+                self.drivers.on_response(actor, order, result, &mut self.world);
             }
             Outside::Strike(fault) => {
-                let happens = self.faults.strike(fault, &mut self.world);
-                self.drivers.disturb(happens, &self.figures, &mut self.world);
+                let happens = self.faults.inject(fault, &mut self.world);
+                self.drivers.apply_disturbance(happens, &self.figures, &mut self.world);
             }
             Outside::Repair(fault) => {
                 let mends = self.faults.repair(fault, &mut self.world);
-                self.drivers.disturb(mends, &self.figures, &mut self.world);
+                self.drivers.apply_disturbance(mends, &self.figures, &mut self.world);
             }
         }
     }
 
-    fn count_at_once(&mut self, at: Time) -> Result<(), InternalError> {
+    fn check_zero_time_loop(&mut self, at: Time) -> Result<(), InternalError> {
         self.at_once = if self.at_once.0 == at { (at, self.at_once.1 + 1) } else { (at, 1) };
-        match self.at_once.1 > EVENTS_AT_ONCE_MAX {
-            true => Err(self.broken(Broken::ZeroTimeLoop { at, events: EVENTS_AT_ONCE_MAX })),
+        match self.at_once.1 > MAX_EVENTS_PER_INSTANT {
+            true => Err(self.self_check_error(Broken::ZeroTimeLoop { at, events: MAX_EVENTS_PER_INSTANT })),
             false => Ok(()),
         }
     }
 
-    fn broken(&self, broken: Broken) -> InternalError {
+    fn self_check_error(&self, broken: Broken) -> InternalError {
         InternalError::Broken { broken, seed: self.seed }
     }
 
     /// Passes the trace events of one simulation event to the observers.
-    fn hear(&mut self, event: u64, pushed: u64) -> Result<(), InternalError> {
+    fn notify_observers(&mut self, event: u64, pushed: u64) -> Result<(), InternalError> {
         let now = self.world.now();
         let scheduled = self.world.effects().queue.pushed();
         if let Some(recorder) = &mut self.recorder {
-            recorder.scheduled(event, pushed, scheduled);
-            recorder.look(now, self.world.etcd());
+            recorder.record_parent(event, pushed, scheduled);
+            recorder.sample_etcd_logs(now, self.world.etcd());
         }
         if self.world.effects().facts.is_empty() {
             return Ok(());
         }
         let mut facts = std::mem::take(&mut self.world.effects().facts);
         let mut raft = false;
-        let is_recorded = self.recorder.is_some() && !record::is_routine(&facts, &self.world);
+        let is_recorded = self.recorder.is_some() && !record::is_routine_proxy_sync(&facts, &self.world);
         for fact in &facts {
             let heard = Heard { at: now, event, fact: *fact };
-            self.digest.hear(&heard, &NamedWorld(&self.world, &self.names));
-            self.invariants.hear(&heard, self.world.store()).map_err(|broken| self.broken(broken))?;
+            self.digest.hear(&heard, &NameResolver(&self.world, &self.names));
+            self.invariants.hear(&heard, self.world.store()).map_err(|broken| self.self_check_error(broken))?;
             self.figures.hear(&heard, self.world.store(), &self.demands);
             if let Some(harms) = &mut self.harms {
-                let state = State { spec: self.world.spec(), store: self.world.store(), figures: &self.figures };
+                let state = RunState { spec: self.world.spec(), store: self.world.store(), figures: &self.figures };
                 harms.observe(&heard, state);
             }
             if !self.own.is_empty() {
-                self.ask_own(event);
+                self.check_custom_invariants(event);
             }
-            self.faults.hear(&heard, &mut self.world);
+            self.faults.on_trace_event(&heard, &mut self.world);
             raft |= matches!(fact, Fact::MemberLeads { .. } | Fact::MemberStarted { .. } | Fact::MemberStopped { .. });
             if let Some(recorder) = self.recorder.as_mut().filter(|_| is_recorded) {
-                recorder.hear(heard, &self.world);
+                recorder.record(heard, &self.world);
             }
         }
         facts.clear();
@@ -428,34 +433,34 @@ impl Simulation {
             self.world.effects().facts = facts;
         }
         match raft {
-            true => self.world.etcd().check().map_err(|broken| self.broken(Broken::Raft(broken.to_string()))),
+            true => self.world.etcd().check().map_err(|broken| self.self_check_error(Broken::Raft(broken.to_string()))),
             false => Ok(()),
         }
     }
 
     /// Evaluates the user-defined invariants.
-    fn ask_own(&mut self, event: u64) {
+    fn check_custom_invariants(&mut self, event: u64) {
         let truth = Truth::new(self.world.now(), &self.figures, self.world.store(), self.world.spec());
         self.own.ask(&truth, event);
     }
 
     /// Ends the run at `at`: settles the traffic, flushes the remaining trace events and runs the final self-checks.
-    pub(super) fn close(&mut self, at: Time) -> Result<(), InternalError> {
+    pub(super) fn end_at(&mut self, at: Time) -> Result<(), InternalError> {
         let at = if at == Time::NEVER { self.world.now() } else { at };
         let pushed = self.world.effects().queue.pushed();
         self.world.finish(at);
-        self.hear(OUTSIDE, pushed)?;
-        self.world.etcd().check().map_err(|broken| self.broken(Broken::Raft(broken.to_string())))?;
+        self.notify_observers(NO_EVENT, pushed)?;
+        self.world.etcd().check().map_err(|broken| self.self_check_error(Broken::Raft(broken.to_string())))?;
         for (group, ledger) in self.world.traffic().ledgers().entries() {
             let accounted = ledger.ok + ledger.lost_in_all() + ledger.abandoned + ledger.in_flight;
             if ledger.sent != accounted {
                 let group = self.world.spec().groups[group].name.clone();
-                return Err(self.broken(Broken::Conservation { group, sent: ledger.sent, accounted }));
+                return Err(self.self_check_error(Broken::Conservation { group, sent: ledger.sent, accounted }));
             }
             let (lost, told) = (ledger.lost_in_all(), self.invariants.told(group));
             if lost != told {
                 let group = self.world.spec().groups[group].name.clone();
-                return Err(self.broken(Broken::Told { group, lost, told }));
+                return Err(self.self_check_error(Broken::Told { group, lost, told }));
             }
         }
         Ok(())
@@ -465,12 +470,12 @@ impl Simulation {
         mut self,
         scenario: &Scenario,
         ending: &Ending,
-        limit: Limit,
+        limit: LimitReached,
     ) -> Result<Finished, InternalError> {
         let digest = self.digest.hex();
         let recorder = self.recorder.take();
-        let trace = recorder.map(|recorder| recorder.trace(&self.world, self.faults.labels(&self.world)));
-        let mut outcome = judge::outcome(scenario, &self, ending, limit, digest, self.seed, trace.as_ref());
+        let trace = recorder.map(|recorder| recorder.into_trace(&self.world, self.faults.labels(&self.world)));
+        let mut outcome = evaluate::build_outcome(scenario, &self, ending, limit, digest, self.seed, trace.as_ref());
         if self.brief {
             return Ok(Finished { outcome, trace });
         }
@@ -480,13 +485,13 @@ impl Simulation {
         let labels = labels.join("\n");
         let steps = self.figures.steps;
         drop(self.world);
-        outcome.upgrade.steps = judge::steps(&steps, &labels.lines().collect::<Vec<&str>>(), &scenario.spec);
+        outcome.upgrade.steps = evaluate::labeled_steps(&steps, &labels.lines().collect::<Vec<&str>>(), &scenario.spec);
         Ok(Finished { outcome, trace })
     }
 }
 
 /// The healthy pods that each PodDisruptionBudget requires at the full replica count. Percentages round up.
-fn demands(spec: &Spec) -> Arc<[Demand]> {
+fn pdb_requirements(spec: &Spec) -> Arc<[Demand]> {
     let demand = |budget: &BudgetSpec| {
         let replicas: u32 = budget.apps.iter().map(|app| spec.apps[*app].replicas).sum();
         let scaled = budget.apps.iter().any(|app| spec.apps[*app].hpa.is_some());
@@ -518,7 +523,7 @@ pub fn settles_within(spec: &Spec) -> Span {
     let pools = spec.pools.iter().map(|pool| machine(&pool.machine, &pool.group));
     let machines = pools.chain([machine(&plane.machine, &plane.group)]);
     let slowest = machines.max().unwrap_or_default() + spec.apps.iter().map(app).max().unwrap_or_default();
-    CYCLE_MAX.max((slowest + spec.control_plane.controllers.toleration) * 2)
+    MIN_STALL_TIMEOUT.max((slowest + spec.control_plane.controllers.toleration) * 2)
 }
 
 #[cfg(test)]

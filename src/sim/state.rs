@@ -1,13 +1,13 @@
 //! A summary of cluster health without object names, used to detect that a run has recovered from a fault.
 
-use super::scene::{ENOUGH, Progress};
+use super::scene::{PEER_COUNT_CAP, Progress};
 use super::simulation::Simulation;
 use crate::world::ids::{AppId, NodeId};
 use crate::world::store::{Component, NodeReady};
 
 /// How closely the pods must match those of the fault-free run for a run to count as recovered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Grain {
+pub(crate) enum Granularity {
     /// Each workload has the same Ready pod counts per node, on nodes with the same upgrade status.
     Machines,
     /// No workload has fewer Ready pods or less redundancy. Used for large clusters, where some pods always land on
@@ -17,14 +17,14 @@ pub(crate) enum Grain {
 
 /// The health of the control plane, the nodes and the workloads at one time.
 #[derive(Clone, Debug)]
-pub(super) struct State {
-    plane: Plane,
-    pods: Pods,
+pub(super) struct ClusterHealth {
+    plane: InfrastructureHealth,
+    pods: WorkloadHealth,
 }
 
 /// The health of the nodes and the control plane.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Plane {
+struct InfrastructureHealth {
     /// Number of Ready nodes, and how many of them are schedulable.
     nodes: (usize, usize),
     /// Number of ready API servers and of serving etcd members.
@@ -37,62 +37,64 @@ struct Plane {
 
 /// The Ready pods of each workload.
 #[derive(Clone, Debug)]
-enum Pods {
-    Machines(Vec<Hosts>),
-    Apps(Vec<Strength>),
+enum WorkloadHealth {
+    Machines(Vec<PodsPerNode>),
+    Apps(Vec<Redundancy>),
 }
 
 /// For each node that hosts a workload: its upgrade status and the workload's Ready pods on it. Sorted.
-type Hosts = Vec<(Progress, u32)>;
+type PodsPerNode = Vec<(Progress, u32)>;
 
-/// A workload's Ready pods, and how many remain (capped at `ENOUGH`) after losing any one node that has yet to be
-/// upgraded.
+/// A workload's Ready pods, and how many remain (capped at `PEER_COUNT_CAP`) after losing any one node that has yet to
+/// be upgraded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Strength {
+struct Redundancy {
     ready: u32,
     spare: u32,
 }
 
-impl Strength {
-    fn of(hosts: &Hosts) -> Strength {
+impl Redundancy {
+    fn of(hosts: &PodsPerNode) -> Redundancy {
         let ready = hosts.iter().map(|(_, pods)| pods).sum();
         let at_stake = hosts.iter().filter(|(came, _)| *came != Progress::Behind).map(|(_, pods)| *pods).max();
-        Strength { ready, spare: ENOUGH.min(ready - at_stake.unwrap_or(0)) }
+        Redundancy { ready, spare: PEER_COUNT_CAP.min(ready - at_stake.unwrap_or(0)) }
     }
 
-    fn reaches(self, other: Strength) -> bool {
+    fn is_at_least(self, other: Redundancy) -> bool {
         self.ready >= other.ready && self.spare >= other.spare
     }
 }
 
-impl State {
-    pub(super) fn of(run: &Simulation, grain: Grain) -> State {
+impl ClusterHealth {
+    pub(super) fn of(run: &Simulation, grain: Granularity) -> ClusterHealth {
         let pods = match grain {
-            Grain::Machines => Pods::Machines(hosts(run).collect()),
-            Grain::Apps => Pods::Apps(hosts(run).map(|hosts| Strength::of(&hosts)).collect()),
+            Granularity::Machines => WorkloadHealth::Machines(pods_per_node(run).collect()),
+            Granularity::Apps => WorkloadHealth::Apps(pods_per_node(run).map(|hosts| Redundancy::of(&hosts)).collect()),
         };
-        State { plane: Plane::of(run), pods }
+        ClusterHealth { plane: InfrastructureHealth::of(run), pods }
     }
 
     /// Whether `run` is currently as healthy as this state.
     pub(super) fn is_met_by(&self, run: &Simulation) -> bool {
-        self.plane == Plane::of(run)
+        self.plane == InfrastructureHealth::of(run)
             && match &self.pods {
-                Pods::Machines(apps) => hosts(run).zip(apps).all(|(hosts, calm)| hosts == *calm),
-                Pods::Apps(apps) => hosts(run).zip(apps).all(|(hosts, calm)| Strength::of(&hosts).reaches(*calm)),
+                WorkloadHealth::Machines(apps) => pods_per_node(run).zip(apps).all(|(hosts, calm)| hosts == *calm),
+                WorkloadHealth::Apps(apps) => {
+                    pods_per_node(run).zip(apps).all(|(hosts, calm)| Redundancy::of(&hosts).is_at_least(*calm))
+                }
             }
     }
 }
 
-impl Plane {
-    fn of(run: &Simulation) -> Plane {
+impl InfrastructureHealth {
+    fn of(run: &Simulation) -> InfrastructureHealth {
         let world = &run.world;
         let nodes = || world.cloud().instances().ids().map(|node| world.store().nodes().now(node));
         let ready = || nodes().filter(|node| node.exists && node.ready == NodeReady::True);
-        let masters = || world.replicas();
+        let masters = || world.control_plane_replicas();
         let held = |component| world.store().lease(component).0.holder.is_some();
-        let serves = world.etcd().serving_now();
-        Plane {
+        let serves = world.etcd().serving_predicate();
+        InfrastructureHealth {
             nodes: (ready().count(), ready().filter(|node| !node.unschedulable).count()),
             masters: (
                 masters().filter(|master| world.api().is_ready(*master)).count(),
@@ -105,16 +107,17 @@ impl Plane {
 }
 
 /// The distribution of Ready pods over nodes, for each workload.
-fn hosts(run: &Simulation) -> impl Iterator<Item = Hosts> {
-    let (store, machines, reached) = (run.world.store(), run.world.cloud().instances(), run.reached());
+fn pods_per_node(run: &Simulation) -> impl Iterator<Item = PodsPerNode> {
+    let (store, machines, reached) = (run.world.store(), run.world.cloud().instances(), run.node_upgrade_status());
     let mut nodes: Vec<NodeId> = Vec::new();
     run.world.spec().apps.ids().map(move |app: AppId| {
         let pods = store.pods_of(app).iter().map(|pod| store.pods().now(*pod));
         nodes.clear();
         nodes.extend(pods.filter(|pod| pod.is_healthy()).filter_map(|pod| pod.node));
         nodes.sort_unstable();
-        let host = |pods: &[NodeId]| (reached.of(machines[pods[0]].pool, machines[pods[0]].slot), pods.len() as u32);
-        let mut hosts: Hosts = nodes.chunk_by(NodeId::eq).map(host).collect();
+        let host =
+            |pods: &[NodeId]| (reached.status_of(machines[pods[0]].pool, machines[pods[0]].slot), pods.len() as u32);
+        let mut hosts: PodsPerNode = nodes.chunk_by(NodeId::eq).map(host).collect();
         hosts.sort_unstable();
         hosts
     })
@@ -126,8 +129,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_app_is_weaker_with_a_pod_less_or_with_all_on_a_machine_that_is_still_to_be_drained() {
-        let reaches = |hosts: Hosts| Strength::of(&hosts).reaches(Strength::of(&vec![(Ahead, 1), (Ahead, 1)]));
+    fn redundancy_drops_with_fewer_pods_or_all_pods_on_one_undrained_node() {
+        let reaches =
+            |hosts: PodsPerNode| Redundancy::of(&hosts).is_at_least(Redundancy::of(&vec![(Ahead, 1), (Ahead, 1)]));
         assert!(reaches(vec![(Ahead, 1), (Behind, 1)]) && reaches(vec![(Behind, 2)]));
         assert!(!reaches(vec![(Ahead, 2)]) && !reaches(vec![(Behind, 1)]));
     }

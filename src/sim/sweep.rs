@@ -11,7 +11,7 @@ use crate::scenario::Scenario;
 
 /// Seeds per thread in one batch. Each batch is aggregated before the next starts, which bounds memory. The size is
 /// large enough that threads rarely idle at the end of a batch.
-const ROUND: u64 = 256;
+const BATCH_SEEDS_PER_THREAD: u64 = 256;
 
 /// The totals over many seeds, aggregated in seed order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -49,14 +49,14 @@ pub struct Failed {
 /// If the threads cannot be created.
 pub fn sweep(scenario: &Scenario, seeds: Range<u64>, jobs: usize) -> Result<Sweep, rayon::ThreadPoolBuildError> {
     let one = |seed| match run(scenario, seed, Watch::default()) {
-        Ok(finished) => Ok(Kept::of(&finished.outcome)),
+        Ok(finished) => Ok(RunSummary::of(&finished.outcome)),
         Err(error) => Err(error.to_string()),
     };
-    sweep_by(one, seeds, jobs)
+    sweep_with(one, seeds, jobs)
 }
 
 /// The fields of an outcome that a sweep aggregates.
-struct Kept {
+struct RunSummary {
     verdict: Verdict,
     events: u64,
     sent: u64,
@@ -64,9 +64,9 @@ struct Kept {
     digest: String,
 }
 
-impl Kept {
-    fn of(outcome: &Outcome) -> Kept {
-        Kept {
+impl RunSummary {
+    fn of(outcome: &Outcome) -> RunSummary {
+        RunSummary {
             verdict: outcome.verdict,
             events: outcome.events,
             sent: outcome.requests.sent,
@@ -76,19 +76,20 @@ impl Kept {
     }
 }
 
-fn sweep_by(
-    one: impl Fn(u64) -> Result<Kept, String> + Sync,
+fn sweep_with(
+    one: impl Fn(u64) -> Result<RunSummary, String> + Sync,
     seeds: Range<u64>,
     jobs: usize,
 ) -> Result<Sweep, rayon::ThreadPoolBuildError> {
     let pool = rayon::ThreadPoolBuilder::new().num_threads(jobs).build()?;
-    let round = ROUND * pool.current_num_threads() as u64;
-    let caught = |seed| catch_unwind(AssertUnwindSafe(|| one(seed))).unwrap_or_else(|panic| Err(said(&*panic)));
+    let round = BATCH_SEEDS_PER_THREAD * pool.current_num_threads() as u64;
+    let caught =
+        |seed| catch_unwind(AssertUnwindSafe(|| one(seed))).unwrap_or_else(|panic| Err(panic_message(&*panic)));
     let (mut all, mut digest) = (Sweep::default(), blake3::Hasher::new());
     let mut from = seeds.start;
     while from < seeds.end {
         let to = from.saturating_add(round).min(seeds.end);
-        let found: Vec<(u64, Result<Kept, String>)> =
+        let found: Vec<(u64, Result<RunSummary, String>)> =
             pool.install(|| (from..to).into_par_iter().map(|seed| (seed, caught(seed))).collect());
         for (seed, result) in found {
             all.add(seed, result, &mut digest);
@@ -100,7 +101,7 @@ fn sweep_by(
 }
 
 impl Sweep {
-    fn add(&mut self, seed: u64, result: Result<Kept, String>, digest: &mut blake3::Hasher) {
+    fn add(&mut self, seed: u64, result: Result<RunSummary, String>, digest: &mut blake3::Hasher) {
         match result {
             Ok(kept) => {
                 match kept.verdict {
@@ -118,7 +119,7 @@ impl Sweep {
     }
 }
 
-fn said(panic: &(dyn std::any::Any + Send)) -> String {
+fn panic_message(panic: &(dyn std::any::Any + Send)) -> String {
     let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
     text.unwrap_or("the simulator panicked without a message").to_owned()
 }
@@ -127,44 +128,44 @@ fn said(panic: &(dyn std::any::Any + Send)) -> String {
 mod tests {
     use super::*;
 
-    fn made_up(seed: u64) -> Result<Kept, String> {
+    fn fake_run(seed: u64) -> Result<RunSummary, String> {
         let verdict = [Verdict::Holds, Verdict::Refuted, Verdict::Undecided][(seed % 3) as usize];
-        Ok(Kept { verdict, events: seed, sent: 2 * seed, lost: 1, digest: format!("{:032x}", seed * seed) })
+        Ok(RunSummary { verdict, events: seed, sent: 2 * seed, lost: 1, digest: format!("{:032x}", seed * seed) })
     }
 
     #[test]
-    fn the_number_of_threads_changes_nothing() {
-        let alone = sweep_by(made_up, 0..2_000, 1).expect("a thread");
+    fn the_result_does_not_depend_on_the_thread_count() {
+        let alone = sweep_with(fake_run, 0..2_000, 1).expect("a thread");
         assert_eq!((alone.holds, alone.refuted, alone.undecided), (667, 667, 666));
         assert_eq!((alone.events, alone.sent, alone.lost), (1_999_000, 3_998_000, 2_000));
         for jobs in [2, 3, 7] {
-            assert_eq!(alone, sweep_by(made_up, 0..2_000, jobs).expect("threads"), "{jobs} threads");
+            assert_eq!(alone, sweep_with(fake_run, 0..2_000, jobs).expect("threads"), "{jobs} threads");
         }
     }
 
     #[test]
-    fn the_digest_tells_which_seed_found_what() {
-        let swapped = |seed: u64| made_up(if seed < 2 { 1 - seed } else { seed });
-        let (first, second) = (sweep_by(made_up, 0..3, 2).expect("threads"), sweep_by(swapped, 0..3, 2));
+    fn the_digest_changes_when_two_seeds_swap_results() {
+        let swapped = |seed: u64| fake_run(if seed < 2 { 1 - seed } else { seed });
+        let (first, second) = (sweep_with(fake_run, 0..3, 2).expect("threads"), sweep_with(swapped, 0..3, 2));
         assert_ne!(first.digest, second.expect("threads").digest);
     }
 
     #[test]
-    fn an_error_or_a_panic_loses_its_own_seed_and_names_it() {
+    fn an_error_or_panic_fails_only_its_own_seed() {
         let one = |seed| match seed {
             3 => Err("a law was broken".to_owned()),
             5 => panic!("out of place"),
-            seed => made_up(seed),
+            seed => fake_run(seed),
         };
-        let found = sweep_by(one, 0..9, 2).expect("threads");
+        let found = sweep_with(one, 0..9, 2).expect("threads");
         let failed = |seed, why: &str| Failed { seed, why: why.to_owned() };
         assert_eq!(found.failed, [failed(3, "a law was broken"), failed(5, "out of place")]);
         assert_eq!(found.holds + found.refuted + found.undecided, 7);
     }
 
     #[test]
-    fn no_seeds_find_nothing() {
-        let found = sweep_by(made_up, 4..4, 1).expect("a thread");
+    fn an_empty_seed_range_gives_zero_totals() {
+        let found = sweep_with(fake_run, 4..4, 1).expect("a thread");
         assert_eq!((found.holds + found.refuted + found.undecided, found.failed.len()), (0, 0));
     }
 }

@@ -3,17 +3,17 @@
 use crate::engine::ln_binomial_mass;
 
 /// Maximum number of continued-fraction terms. Convergence takes about the square root of the larger parameter.
-const TERMS_MAX: u32 = 1_000_000;
+const MAX_TERMS: u32 = 1_000_000;
 /// Replaces near-zero denominators in the continued fraction to avoid division by zero.
-const TINY: f64 = 1e-300;
+const MIN_DENOMINATOR: f64 = 1e-300;
 /// The continued fraction has converged when a step changes it by less than this relative amount.
-const CLOSE: f64 = 1e-15;
+const CONVERGENCE_TOLERANCE: f64 = 1e-15;
 
 /// Returns `I_x(a, b)`, the CDF of the beta distribution at `x`. `a` and `b` must be positive.
 ///
 /// The relative error is below 1e-12 for parameters up to one million. The prefactor is a binomial probability in
 /// Loader's form, and the continued fraction (NIST DLMF 8.17.22) is evaluated by Lentz's method.
-pub(super) fn regularised(x: f64, a: f64, b: f64) -> f64 {
+pub(super) fn regularised_incomplete(x: f64, a: f64, b: f64) -> f64 {
     if x.is_nan() || x <= 0.0 {
         return 0.0;
     }
@@ -22,19 +22,19 @@ pub(super) fn regularised(x: f64, a: f64, b: f64) -> f64 {
     }
     // The continued fraction converges quickly below the mean. Above the mean, compute the opposite tail instead.
     match x <= (a + 1.0) / (a + b + 2.0) {
-        true => lower(x, a, b).min(1.0),
-        false => (1.0 - lower(1.0 - x, b, a)).max(0.0),
+        true => lower_tail(x, a, b).min(1.0),
+        false => (1.0 - lower_tail(1.0 - x, b, a)).max(0.0),
     }
 }
 
-fn lower(x: f64, a: f64, b: f64) -> f64 {
-    libm::exp(ln_binomial_mass(a, a + b, x)) * b / (a + b) / fraction(x, a, b)
+fn lower_tail(x: f64, a: f64, b: f64) -> f64 {
+    libm::exp(ln_binomial_mass(a, a + b, x)) * b / (a + b) / continued_fraction(x, a, b)
 }
 
-fn fraction(x: f64, a: f64, b: f64) -> f64 {
-    let away = |value: f64| if value.abs() < TINY { TINY } else { value };
+fn continued_fraction(x: f64, a: f64, b: f64) -> f64 {
+    let away = |value: f64| if value.abs() < MIN_DENOMINATOR { MIN_DENOMINATOR } else { value };
     let (mut value, mut above, mut below) = (1.0_f64, 1.0_f64, 0.0_f64);
-    for term in 1..=TERMS_MAX {
+    for term in 1..=MAX_TERMS {
         let m = f64::from(term / 2);
         let coefficient = match term % 2 {
             0 => m * (b - m) * x / ((a + 2.0 * m - 1.0) * (a + 2.0 * m)),
@@ -44,7 +44,7 @@ fn fraction(x: f64, a: f64, b: f64) -> f64 {
         above = away(1.0 + coefficient / above);
         let step = above * below;
         value *= step;
-        if (step - 1.0).abs() < CLOSE {
+        if (step - 1.0).abs() < CONVERGENCE_TOLERANCE {
             break;
         }
     }
@@ -59,27 +59,31 @@ mod tests {
     fn values_agree_with_another_implementation() {
         for (a, b) in [(1.0, 1.0), (0.5, 0.5), (2.0, 5.0), (13.0, 1.0), (40.0, 60.0), (0.5, 300.0), (700.0, 900.0)] {
             for x in [0.001, 0.02, 0.1, 0.4, 0.5, 0.77, 0.98] {
-                let (ours, theirs) = (regularised(x, a, b), statrs::function::beta::beta_reg(a, b, x));
+                let (ours, theirs) = (regularised_incomplete(x, a, b), statrs::function::beta::beta_reg(a, b, x));
                 assert!((ours - theirs).abs() < 1e-12, "I_{x}({a}, {b}) = {ours} or {theirs}");
             }
         }
     }
 
     #[test]
-    fn both_halves_of_a_symmetric_law_weigh_the_same_even_at_a_million() {
+    fn a_symmetric_beta_has_cdf_one_half_at_its_center_even_for_huge_parameters() {
         for n in [3.0, 1e3, 1e6] {
-            assert!((regularised(0.5, n, n) - 0.5).abs() < 1e-10, "{n}: {}", regularised(0.5, n, n));
+            assert!(
+                (regularised_incomplete(0.5, n, n) - 0.5).abs() < 1e-10,
+                "{n}: {}",
+                regularised_incomplete(0.5, n, n)
+            );
         }
     }
 
     #[test]
-    fn values_whose_formula_is_known_come_out() {
+    fn values_match_known_closed_forms() {
         // I_x(a, 1) = x^a and I_x(1, b) = 1 - (1 - x)^b.
         for x in [1e-6, 0.3, 0.9] {
-            assert!((regularised(x, 7.0, 1.0) / libm::pow(x, 7.0) - 1.0).abs() < 1e-12);
+            assert!((regularised_incomplete(x, 7.0, 1.0) / libm::pow(x, 7.0) - 1.0).abs() < 1e-12);
             let expected = -libm::expm1(20_000.0 * libm::log1p(-x));
-            assert!((regularised(x, 1.0, 20_000.0) / expected - 1.0).abs() < 1e-12);
+            assert!((regularised_incomplete(x, 1.0, 20_000.0) / expected - 1.0).abs() < 1e-12);
         }
-        assert_eq!([regularised(0.0, 2.0, 3.0), regularised(1.0, 2.0, 3.0)], [0.0, 1.0]);
+        assert_eq!([regularised_incomplete(0.0, 2.0, 3.0), regularised_incomplete(1.0, 2.0, 3.0)], [0.0, 1.0]);
     }
 }

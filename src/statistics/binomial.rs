@@ -3,11 +3,11 @@
 use super::{Interval, beta};
 
 /// Maximum number of bisection steps on `[0, 1]`: enough to reach floating-point precision, even near 0.
-const HALVINGS: u32 = 200;
+const MAX_BISECTION_STEPS: u32 = 200;
 
 /// P(X <= k) for `n` trials that each succeed with probability `p`.
 pub fn at_most(k: u64, n: u64, p: f64) -> f64 {
-    if k >= n { 1.0 } else { beta::regularised(1.0 - p, (n - k) as f64, k as f64 + 1.0) }
+    if k >= n { 1.0 } else { beta::regularised_incomplete(1.0 - p, (n - k) as f64, k as f64 + 1.0) }
 }
 
 /// P(X >= k) for `n` trials that each succeed with probability `p`.
@@ -15,7 +15,7 @@ pub fn at_least(k: u64, n: u64, p: f64) -> f64 {
     match k {
         0 => 1.0,
         _ if k > n => 0.0,
-        _ => beta::regularised(p, k as f64, (n - k) as f64 + 1.0),
+        _ => beta::regularised_incomplete(p, k as f64, (n - k) as f64 + 1.0),
     }
 }
 
@@ -30,7 +30,7 @@ pub fn upper_limit(k: u64, n: u64, confidence: f64) -> f64 {
     match k {
         _ if k >= n => 1.0,
         0 => -libm::expm1(libm::log(risk) / n as f64),
-        _ => first(|rate| at_most(k, n, rate) <= risk),
+        _ => bisect(|rate| at_most(k, n, rate) <= risk),
     }
 }
 
@@ -41,7 +41,7 @@ pub fn lower_limit(k: u64, n: u64, confidence: f64) -> f64 {
     match k {
         0 => 0.0,
         _ if k >= n => libm::exp(libm::log(risk) / n as f64),
-        _ => first(|rate| at_least(k, n, rate) > risk),
+        _ => bisect(|rate| at_least(k, n, rate) > risk),
     }
 }
 
@@ -64,9 +64,9 @@ pub fn fewest(n: u64, p: f64, risk: f64) -> u64 {
 }
 
 /// Finds by bisection the smallest value in `[0, 1]` for which the monotonic predicate `holds` is true.
-pub(super) fn first(holds: impl Fn(f64) -> bool) -> f64 {
+pub(super) fn bisect(holds: impl Fn(f64) -> bool) -> f64 {
     let (mut low, mut high) = (0.0_f64, 1.0_f64);
-    for _ in 0..HALVINGS {
+    for _ in 0..MAX_BISECTION_STEPS {
         let middle = f64::midpoint(low, high);
         if middle <= low || middle >= high {
             break;
@@ -80,7 +80,7 @@ pub(super) fn first(holds: impl Fn(f64) -> bool) -> f64 {
 mod tests {
     use super::*;
 
-    fn close(ours: f64, expected: f64, relative: f64) {
+    fn assert_close(ours: f64, expected: f64, relative: f64) {
         assert!((ours / expected - 1.0).abs() < relative, "{ours} instead of {expected}");
     }
 
@@ -90,40 +90,40 @@ mod tests {
         for (n, p) in [(1, 0.2), (7, 0.5), (30, 0.03), (60, 0.9)] {
             let term = |k: u64| choose(n, k) * libm::pow(p, k as f64) * libm::pow(1.0 - p, (n - k) as f64);
             for k in 0..=n {
-                close(at_most(k, n, p), (0..=k).map(term).sum(), 1e-11);
-                close(at_least(k, n, p), (k..=n).map(term).sum(), 1e-11);
+                assert_close(at_most(k, n, p), (0..=k).map(term).sum(), 1e-11);
+                assert_close(at_least(k, n, p), (k..=n).map(term).sum(), 1e-11);
             }
         }
         assert_eq!(at_least(9, 8, 0.5), 0.0);
     }
 
     #[test]
-    fn limits_are_those_of_published_tables() {
+    fn confidence_limits_match_published_tables() {
         // The 95% interval for 10 successes in 100 trials is 4.90% to 17.62% (Clopper and Pearson's tables; R's
         // binom.test).
         let interval = clopper_pearson(10, 100, 0.95);
-        close(interval.low, 0.049_004_689, 1e-6);
-        close(interval.high, 0.176_222_598, 1e-6);
+        assert_close(interval.low, 0.049_004_689, 1e-6);
+        assert_close(interval.high, 0.176_222_598, 1e-6);
         // The 95% interval for 5 successes in 10 trials is 18.7086% to 81.2914%.
         let interval = clopper_pearson(5, 10, 0.95);
-        close(interval.low, 0.187_086_03, 1e-6);
-        close(interval.high, 0.812_913_97, 1e-6);
+        assert_close(interval.low, 0.187_086_03, 1e-6);
+        assert_close(interval.high, 0.812_913_97, 1e-6);
         // With no failures in 10,000 trials, the 95% upper limit is just below 3 in 10,000.
-        close(upper_limit(0, 10_000, 0.95), 2.995_283_6e-4, 1e-6);
-        close(upper_limit(0, 2_995, 0.95), 0.001, 1e-3);
-        close(lower_limit(20, 20, 0.95), libm::pow(0.05, 0.05), 1e-12);
+        assert_close(upper_limit(0, 10_000, 0.95), 2.995_283_6e-4, 1e-6);
+        assert_close(upper_limit(0, 2_995, 0.95), 0.001, 1e-3);
+        assert_close(lower_limit(20, 20, 0.95), libm::pow(0.05, 0.05), 1e-12);
     }
 
     #[test]
-    fn a_95_percent_interval_covers_926_of_1000_times_or_fewer_less_than_once_in_a_thousand() {
+    fn a_95_percent_interval_almost_never_covers_under_927_of_1000_trials() {
         // Summed independently, term by term: P(X <= 926) = 0.000648 and P(X <= 927) = 0.001006.
         assert_eq!(fewest(1_000, 0.95, 0.001), 927);
-        close(at_most(926, 1_000, 0.95), 6.476_167_4e-4, 1e-7);
-        close(at_most(927, 1_000, 0.95), 1.005_977_3e-3, 1e-7);
+        assert_close(at_most(926, 1_000, 0.95), 6.476_167_4e-4, 1e-7);
+        assert_close(at_most(927, 1_000, 0.95), 1.005_977_3e-3, 1e-7);
     }
 
     #[test]
-    fn limits_hold_what_they_promise_for_every_rate() {
+    fn confidence_limits_achieve_nominal_coverage_for_every_rate() {
         for n in [1, 5, 23] {
             let limits: Vec<Interval> = (0..=n).map(|k| clopper_pearson(k, n, 0.9)).collect();
             for rate in (1..100).map(|percent| f64::from(percent) / 100.0) {
@@ -135,10 +135,10 @@ mod tests {
     }
 
     #[test]
-    fn a_million_trials_are_no_trouble() {
+    fn handles_a_million_trials() {
         let interval = clopper_pearson(20_000, 1_000_000, 0.9999);
         // By the normal approximation, the half-width is 3.8906 standard errors of 1.4e-4.
-        close(interval.width(), 2.0 * 3.890_6 * 1.4e-4, 1e-3);
+        assert_close(interval.width(), 2.0 * 3.890_6 * 1.4e-4, 1e-3);
         assert!(interval.contains(0.02));
     }
 }

@@ -48,7 +48,7 @@ impl Mean {
     /// American Statistical Association 58, 1963. Returns `[0, 1]` for an empty sample.
     pub fn hoeffding(&self, confidence: f64) -> Interval {
         let half = libm::sqrt(libm::log(2.0 / (1.0 - confidence)) / (2.0 * self.count as f64));
-        self.around(half)
+        self.interval_with_half_width(half)
     }
 
     /// Returns the empirical Bernstein confidence interval for the true mean. It is much narrower than Hoeffding's when
@@ -62,11 +62,11 @@ impl Mean {
             return Interval { low: 0.0, high: 1.0 };
         }
         let (n, risk) = (self.count as f64, libm::log(4.0 / (1.0 - confidence)));
-        self.around(libm::sqrt(2.0 * self.variance() * risk / n) + 7.0 * risk / (3.0 * (n - 1.0)))
+        self.interval_with_half_width(libm::sqrt(2.0 * self.variance() * risk / n) + 7.0 * risk / (3.0 * (n - 1.0)))
     }
 
-    fn around(&self, half: f64) -> Interval {
-        Interval { low: self.mean() - half, high: self.mean() + half }.in_unit()
+    fn interval_with_half_width(&self, half: f64) -> Interval {
+        Interval { low: self.mean() - half, high: self.mean() + half }.clamp_to_unit()
     }
 }
 
@@ -76,7 +76,7 @@ mod tests {
     use crate::base::Name;
     use crate::engine::Draws;
 
-    fn of(values: impl IntoIterator<Item = f64>) -> Mean {
+    fn mean_of(values: impl IntoIterator<Item = f64>) -> Mean {
         let mut mean = Mean::default();
         values.into_iter().for_each(|value| mean.push(value));
         mean
@@ -85,41 +85,41 @@ mod tests {
     #[test]
     fn hoeffding_needs_738_values_for_five_percent_at_95() {
         // The half-width is at most 0.05 for n >= ln(40) / (2 x 0.0025) = 737.8, which matches the UPPAAL manual.
-        let half = |n: usize| of(vec![0.5; n]).hoeffding(0.95).width() / 2.0;
+        let half = |n: usize| mean_of(vec![0.5; n]).hoeffding(0.95).width() / 2.0;
         assert!(half(738) <= 0.05 && half(737) > 0.05);
     }
 
     #[test]
-    fn the_variance_is_the_one_worked_by_hand() {
-        let mean = of([0.0, 0.5, 1.0]);
+    fn variance_matches_a_worked_example() {
+        let mean = mean_of([0.0, 0.5, 1.0]);
         assert_eq!((mean.mean(), mean.variance(), mean.count()), (0.5, 0.25, 3));
         let bound = mean.empirical_bernstein(0.95);
         assert_eq!((bound.low, bound.high), (0.0, 1.0), "three values tell nothing");
     }
 
     #[test]
-    fn values_that_hardly_vary_are_bounded_far_closer_by_their_variance() {
-        let rare = of((0..10_000).map(|i| if i % 1_000 == 0 { 0.1 } else { 0.0 }));
+    fn low_variance_gives_a_much_tighter_interval() {
+        let rare = mean_of((0..10_000).map(|i| if i % 1_000 == 0 { 0.1 } else { 0.0 }));
         assert!(rare.empirical_bernstein(0.99).high < 0.0019, "{:?}", rare.empirical_bernstein(0.99));
         assert!(rare.hoeffding(0.99).high > 0.016);
     }
 
     #[test]
-    fn intervals_hold_the_true_mean_as_often_as_they_promise() {
+    fn intervals_achieve_their_nominal_coverage() {
         // A squared uniform value has mean 1/3. Test 500 samples of 200 values at 90% confidence; both intervals are
         // known to be conservative.
         let draws = Draws::new(3, 1);
         let misses = (0..500).filter(|sample| {
             let values = (0..200).map(|i| draws.at(0, Name(*sample), i).unit()).map(|unit| unit * unit);
-            let mean = of(values);
+            let mean = mean_of(values);
             !mean.hoeffding(0.9).contains(1.0 / 3.0) || !mean.empirical_bernstein(0.9).contains(1.0 / 3.0)
         });
         assert!(misses.count() <= 50);
     }
 
     #[test]
-    fn without_values_nothing_is_known() {
+    fn an_empty_sample_gives_the_widest_interval() {
         assert_eq!(Mean::default().hoeffding(0.9), Interval { low: 0.0, high: 1.0 });
-        assert_eq!(of([0.4]).empirical_bernstein(0.9), Interval { low: 0.0, high: 1.0 });
+        assert_eq!(mean_of([0.4]).empirical_bernstein(0.9), Interval { low: 0.0, high: 1.0 });
     }
 }

@@ -85,12 +85,13 @@ pub fn coverage(repetitions: &[Vec<Placed>], dependence: Dependence) -> Tails {
         }
     };
     let inside = chosen.iter().filter(|placed| placed.inside).count();
-    let tails = |chance: fn(&Placed) -> f64| Tails::at(inside, &number_inside(chosen.iter().map(chance)));
+    let tails =
+        |chance: fn(&Placed) -> f64| Tails::from_weights(inside, &poisson_binomial_pmf(chosen.iter().map(chance)));
     Tails { low: tails(|placed| placed.chance.0).low, high: tails(|placed| placed.chance.1).high }
 }
 
 /// Returns the probabilities of 0, 1, 2, ... successes in independent trials with the given success probabilities.
-fn number_inside(chances: impl Iterator<Item = f64>) -> Vec<f64> {
+fn poisson_binomial_pmf(chances: impl Iterator<Item = f64>) -> Vec<f64> {
     let mut weights = vec![1.0];
     for chance in chances {
         weights.push(0.0);
@@ -113,14 +114,14 @@ mod tests {
     }
 
     #[test]
-    fn equal_chances_give_the_binomial_test() {
+    fn equal_probabilities_reduce_to_the_binomial_test() {
         let tails = coverage(&[trials(15, 5, 0.9)], Dependence::Independent);
         assert!((tails.low - binomial::at_most(15, 20, 0.9)).abs() < 1e-12);
         assert!((tails.high - binomial::at_least(15, 20, 0.9)).abs() < 1e-12);
     }
 
     #[test]
-    fn different_chances_give_the_sum_worked_by_hand() {
+    fn unequal_probabilities_match_a_worked_example() {
         let placed = |inside, chance| Placed { inside, chance: (chance, chance) };
         let tails = coverage(&[vec![placed(true, 0.5), placed(true, 0.2)]], Dependence::Independent);
         assert!((tails.high - 0.1).abs() < 1e-15 && (tails.low - 1.0).abs() < 1e-15);
@@ -129,14 +130,14 @@ mod tests {
     }
 
     #[test]
-    fn too_many_inside_is_found_as_well_as_too_few() {
+    fn both_overcoverage_and_undercoverage_are_detected() {
         assert!(coverage(&[trials(60, 40, 0.9)], Dependence::Independent).low < 1e-9);
         assert!(coverage(&[trials(300, 0, 0.9)], Dependence::Independent).high < 1e-13);
         assert!(coverage(&[trials(270, 30, 0.9)], Dependence::Independent).two_sided() > 0.5);
     }
 
     #[test]
-    fn one_value_of_each_repetition_counts_a_repetition_once() {
+    fn each_repetition_is_counted_once() {
         let same = vec![trials(0, 10, 0.9); 3];
         let once = coverage(&same, Dependence::OneOfEach);
         assert!((once.low - 0.001).abs() < 1e-12, "three values, not thirty");
@@ -147,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn a_central_interval_holds_its_share() {
+    fn a_central_interval_contains_its_nominal_fraction() {
         let values: Vec<u32> = (1..=999).collect();
         let central = Central::of(&values, Ratio::from_ppm(900_000)).expect("there are values");
         assert_eq!(central.range(), 50..=950);
@@ -156,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn values_that_never_vary_are_always_inside() {
+    fn constant_values_are_always_inside_the_interval() {
         let central = Central::of(&[0_u32; 1_000], Ratio::from_ppm(900_000)).expect("there are values");
         assert!(central.contains(0) && !central.contains(1));
         assert!(central.chance.0 > 0.997 && central.chance.1 == 1.0, "{central:?}");

@@ -56,7 +56,7 @@ pub(super) fn transform(values: &mut [Complex]) {
             values.swap(index, mirrored);
         }
     }
-    let roots = roots(length);
+    let roots = twiddle_factors(length);
     let mut half = 1;
     while half < length {
         let stride = length / (2 * half);
@@ -72,7 +72,7 @@ pub(super) fn transform(values: &mut [Complex]) {
 }
 
 /// Returns the FFT twiddle factors `exp(-2 pi i k / length)` for `k` in `0..length / 2`.
-fn roots(length: usize) -> Vec<Complex> {
+fn twiddle_factors(length: usize) -> Vec<Complex> {
     let root = |k: usize| {
         let angle = -TAU * (k as f64 / length as f64);
         Complex { re: libm::cos(angle), im: libm::sin(angle) }
@@ -85,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_transform_is_the_sum_it_stands_for() {
+    fn fft_matches_the_direct_dft_sum() {
         for length in [1, 2, 8, 32] {
             let values: Vec<Complex> =
                 (0..length).map(|s| Complex { re: f64::from(s * s % 7), im: f64::from(s % 3) }).collect();

@@ -21,7 +21,7 @@ impl Interval {
     }
 
     /// Clamps both bounds to `[0, 1]`.
-    pub(super) fn in_unit(self) -> Interval {
+    pub(super) fn clamp_to_unit(self) -> Interval {
         Interval { low: self.low.clamp(0.0, 1.0), high: self.high.clamp(0.0, 1.0) }
     }
 }

@@ -39,7 +39,7 @@ pub fn signed_rank(differences: &[i64]) -> Tails {
         return Tails::CERTAIN;
     }
     if ranks.len() > EXACT_UP_TO {
-        return approximated(&ranks, positive);
+        return normal_approximation(&ranks, positive);
     }
     let most: usize = ranks.iter().sum();
     // Track probabilities, halved for each rank, instead of counts, which would overflow.
@@ -53,7 +53,7 @@ pub fn signed_rank(differences: &[i64]) -> Tails {
             weights[sum] = 0.5 * (weights[sum] + with);
         }
     }
-    Tails::at(positive, &weights)
+    Tails::from_weights(positive, &weights)
 }
 
 /// Returns the doubled mid-ranks of the absolute non-zero differences, and the sum of those ranks over the positive
@@ -71,7 +71,7 @@ fn doubled_ranks(differences: &[i64]) -> (Vec<usize>, usize) {
     (ranks, positive)
 }
 
-fn approximated(ranks: &[usize], positive: usize) -> Tails {
+fn normal_approximation(ranks: &[usize], positive: usize) -> Tails {
     let middle = ranks.iter().sum::<usize>() as f64 / 2.0;
     let squares: f64 = ranks.iter().map(|rank| (rank * rank) as f64).sum();
     let deviation = libm::sqrt(squares) / 2.0;
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn signed_ranks_agree_with_all_signs_gone_through() {
+    fn signed_rank_test_matches_enumeration_of_all_signs() {
         for sizes in [vec![1, 2, 3, 4, 5, 6, 7, 8], vec![3, 3, 1, 7, 7, 7, 0, 2], vec![5; 6], vec![0, 4]] {
             for signs in 0_u32..1 << sizes.len() {
                 let signed = |signs: u32| -> Vec<i64> {
@@ -166,17 +166,17 @@ mod tests {
     }
 
     #[test]
-    fn the_approximation_agrees_with_the_exact_law_where_both_are_known() {
+    fn the_normal_approximation_agrees_with_the_exact_distribution() {
         for shift in [-40, -10, 0, 25] {
             let differences: Vec<i64> = (0..300).map(|i| (i * 7919 % 601) - 300 + shift).collect();
             let (ranks, positive) = doubled_ranks(&differences);
-            let (exact, near) = (signed_rank(&differences), approximated(&ranks, positive));
+            let (exact, near) = (signed_rank(&differences), normal_approximation(&ranks, positive));
             assert!((exact.low - near.low).abs() < 1e-3 && (exact.high - near.high).abs() < 1e-3, "{exact:?} {near:?}");
         }
     }
 
     #[test]
-    fn the_interval_of_the_median_is_that_of_the_published_table() {
+    fn the_median_confidence_interval_matches_the_published_table() {
         // The 95% interval spans the 2nd to 9th values for n = 10 and the 6th to 15th for n = 20. Five values are too
         // few.
         let ten: Vec<i64> = (1..=10).collect();
@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn shared_luck_shows_as_correlation() {
+    fn correlation_matches_known_values() {
         let near = |ours: Option<f64>, expected: f64| ours.is_some_and(|rho| (rho - expected).abs() < 1e-12);
         assert!(near(correlation(&[1.0, 2.0, 3.0], &[2.0, 4.0, 6.0]), 1.0));
         assert!(near(correlation(&[1.0, 2.0, 3.0], &[3.0, 2.0, 1.0]), -1.0));

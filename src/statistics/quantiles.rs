@@ -6,17 +6,17 @@
 
 use crate::base::{Ratio, Span};
 
-const WHOLE: u128 = 1_000_000;
+const PARTS_PER_MILLION: u128 = 1_000_000;
 
 /// Returns the `p`-quantile of a sorted sample, or `None` if it is empty. Uses exact integer arithmetic and rounds half
 /// up.
 pub fn of_integers(ascending: &[u64], p: Ratio) -> Option<u64> {
     debug_assert!(ascending.is_sorted(), "the sample values are not sorted in ascending order");
     let last = ascending.len().checked_sub(1)?;
-    let place = last as u128 * u128::from(p.ppm()).min(WHOLE);
-    let (below, part) = ((place / WHOLE) as usize, place % WHOLE);
+    let place = last as u128 * u128::from(p.ppm()).min(PARTS_PER_MILLION);
+    let (below, part) = ((place / PARTS_PER_MILLION) as usize, place % PARTS_PER_MILLION);
     let (low, high) = (ascending[below], ascending[(below + 1).min(last)]);
-    let beyond = (u128::from(high - low) * part + WHOLE / 2) / WHOLE;
+    let beyond = (u128::from(high - low) * part + PARTS_PER_MILLION / 2) / PARTS_PER_MILLION;
     Some(low + u64::try_from(beyond).unwrap_or(u64::MAX))
 }
 
@@ -30,12 +30,12 @@ pub fn of_spans(ascending: &[Span], p: Ratio) -> Option<Span> {
 pub fn of_floats(ascending: &[f64], p: Ratio) -> Option<f64> {
     debug_assert!(ascending.is_sorted(), "the sample values are not sorted in ascending order");
     let last = ascending.len().checked_sub(1)?;
-    let place = last as u128 * u128::from(p.ppm()).min(WHOLE);
-    let (below, part) = ((place / WHOLE) as usize, place % WHOLE);
+    let place = last as u128 * u128::from(p.ppm()).min(PARTS_PER_MILLION);
+    let (below, part) = ((place / PARTS_PER_MILLION) as usize, place % PARTS_PER_MILLION);
     let (low, high) = (ascending[below], ascending[(below + 1).min(last)]);
     // The interpolation weight is an integer of at most 20 bits divided by a constant, so it is the same on every
     // platform.
-    Some(if part == 0 { low } else { low + (high - low) * (part as f64 / WHOLE as f64) })
+    Some(if part == 0 { low } else { low + (high - low) * (part as f64 / PARTS_PER_MILLION as f64) })
 }
 
 #[cfg(test)]
@@ -68,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_has_no_quantile_and_one_value_has_only_itself() {
+    fn an_empty_sample_has_no_quantile_and_a_single_value_is_every_quantile() {
         assert_eq!(of_integers(&[], percent(50)), None);
         assert_eq!(of_floats(&[], percent(50)), None);
         assert_eq!(of_floats(&[3.5], percent(99)), Some(3.5));

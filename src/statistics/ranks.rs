@@ -14,7 +14,7 @@ use super::Tails;
 use super::fourier::{Complex, transform};
 
 /// The precision limit of the Fourier transforms. Smaller p-values are reported as this value.
-const SMALLEST: f64 = 1e-11;
+const MIN_P_VALUE: f64 = 1e-11;
 
 /// Runs the Mann-Whitney-Wilcoxon test for a difference in location, using mid-ranks.
 ///
@@ -22,7 +22,7 @@ const SMALLEST: f64 = 1e-11;
 /// to be larger. Both are 1 if either sample is empty. H. B. Mann and D. R. Whitney, Annals of Mathematical Statistics
 /// 18, 1947.
 pub fn location<T: Ord + Copy>(few: &[T], many: &[T]) -> Tails {
-    test(few, many, |rank, _| rank)
+    permutation_test(few, many, |rank, _| rank)
 }
 
 /// Runs the Ansari-Bradley test for a difference in dispersion, based on each mid-rank's distance from the middle rank.
@@ -31,12 +31,12 @@ pub fn location<T: Ord + Copy>(few: &[T], many: &[T]) -> Tails {
 /// it is further out (`many` is too narrow or shifted). A. R. Ansari and R. A. Bradley, Annals of Mathematical
 /// Statistics 31, 1960.
 pub fn dispersion<T: Ord + Copy>(few: &[T], many: &[T]) -> Tails {
-    test(few, many, |rank, count| rank.abs_diff(count + 1))
+    permutation_test(few, many, |rank, count| rank.abs_diff(count + 1))
 }
 
 /// Runs an exact permutation test whose statistic is the sum of `score(doubled mid-rank, pooled sample size)` over
 /// `few`.
-fn test<T: Ord + Copy>(few: &[T], many: &[T], score: impl Fn(usize, usize) -> usize) -> Tails {
+fn permutation_test<T: Ord + Copy>(few: &[T], many: &[T], score: impl Fn(usize, usize) -> usize) -> Tails {
     if few.is_empty() || many.is_empty() {
         return Tails::CERTAIN;
     }
@@ -47,13 +47,13 @@ fn test<T: Ord + Copy>(few: &[T], many: &[T], score: impl Fn(usize, usize) -> us
     let total: usize = scores.iter().sum();
     // The two samples' scores add up to a fixed total, so compute the distribution for the smaller sample.
     let tails = match few.len() <= many.len() {
-        true => tails(&scores, few.len(), observed),
+        true => subset_sum_tails(&scores, few.len(), observed),
         false => {
-            let of_rest = tails(&scores, many.len(), total - observed);
+            let of_rest = subset_sum_tails(&scores, many.len(), total - observed);
             Tails { low: of_rest.high, high: of_rest.low }
         }
     };
-    Tails { low: tails.low.max(SMALLEST), high: tails.high.max(SMALLEST) }
+    Tails { low: tails.low.max(MIN_P_VALUE), high: tails.high.max(MIN_P_VALUE) }
 }
 
 /// Returns the doubled mid-ranks of the pooled sample in ascending order, and those of `few` alone. Ranks start at 1.
@@ -71,7 +71,7 @@ fn mid_ranks<T: Ord + Copy>(few: &[T], many: &[T]) -> (Vec<usize>, Vec<usize>) {
 }
 
 /// Returns the tail probabilities of `observed` among the sums of all subsets of `chosen` scores.
-fn tails(scores: &[usize], chosen: usize, observed: usize) -> Tails {
+fn subset_sum_tails(scores: &[usize], chosen: usize, observed: usize) -> Tails {
     let mut scores = scores.to_vec();
     scores.sort_unstable();
     // Shift the scores to start at 0 and divide them by their GCD, to minimize the range of possible sums.
@@ -81,19 +81,19 @@ fn tails(scores: &[usize], chosen: usize, observed: usize) -> Tails {
     scores.iter_mut().for_each(|score| *score = (*score - least) / step);
     let lowest: usize = scores[..chosen].iter().sum();
     let highest: usize = scores[scores.len() - chosen..].iter().sum();
-    let weights = distribution(&scores, chosen, lowest, highest);
-    Tails::at(observed - lowest, &weights)
+    let weights = subset_sum_distribution(&scores, chosen, lowest, highest);
+    Tails::from_weights(observed - lowest, &weights)
 }
 
 /// Returns the probability of each sum in `lowest..=highest` for a random subset of `chosen` scores.
-fn distribution(scores: &[usize], chosen: usize, lowest: usize, highest: usize) -> Vec<f64> {
+fn subset_sum_distribution(scores: &[usize], chosen: usize, lowest: usize, highest: usize) -> Vec<f64> {
     let length = (highest - lowest + 1).next_power_of_two();
     let mut powers = vec![Complex::default(); length];
     for score in scores {
         powers[score & (length - 1)].re += 1.0;
     }
     transform(&mut powers);
-    let ratios = ratios(scores.len(), chosen);
+    let ratios = newton_coefficients(scores.len(), chosen);
     let mut image = vec![Complex::default(); length];
     let mut here = vec![Complex::default(); chosen];
     let mut sums = vec![Complex::ONE; chosen + 1];
@@ -123,7 +123,7 @@ fn distribution(scores: &[usize], chosen: usize, lowest: usize, highest: usize) 
 ///
 /// The identity is `e_m = 1/m sum (-1)^(k-1) e_(m-k) p_k`. Each `e_m` is divided by the number of subsets of size `m`
 /// to prevent overflow.
-fn ratios(count: usize, chosen: usize) -> Vec<Vec<f64>> {
+fn newton_coefficients(count: usize, chosen: usize) -> Vec<Vec<f64>> {
     let of_size = |size: usize| {
         let mut choices = -1.0 / size as f64;
         let terms = (0..size).map(|i| {
@@ -144,7 +144,7 @@ mod tests {
     use super::*;
 
     /// Computes both tail probabilities of the score sum by brute-force enumeration of all subsets.
-    fn enumerated(few: &[u32], many: &[u32], score: fn(usize, usize) -> usize) -> Tails {
+    fn brute_force_tails(few: &[u32], many: &[u32], score: fn(usize, usize) -> usize) -> Tails {
         let (ranks, of_few) = mid_ranks(few, many);
         let count = ranks.len();
         let observed: usize = of_few.iter().map(|rank| score(*rank, count)).sum();
@@ -159,7 +159,7 @@ mod tests {
     }
 
     /// Counts the subsets of `chosen` scores that have each sum, by plain dynamic programming.
-    fn counted(scores: &[usize], chosen: usize) -> Vec<f64> {
+    fn count_subset_sums(scores: &[usize], chosen: usize) -> Vec<f64> {
         let most: usize = scores.iter().sum();
         let mut ways = vec![vec![0.0; most + 1]; chosen + 1];
         ways[0][0] = 1.0;
@@ -173,36 +173,40 @@ mod tests {
         ways.swap_remove(chosen)
     }
 
-    fn close(ours: Tails, theirs: Tails, what: &str) {
+    fn assert_close(ours: Tails, theirs: Tails, what: &str) {
         let apart = (ours.low - theirs.low).abs().max((ours.high - theirs.high).abs());
         assert!(apart < 1e-11, "{what}: {ours:?} instead of {theirs:?}");
     }
 
-    fn values(count: usize, kinds: u64, salt: u64) -> Vec<u32> {
+    fn sample_values(count: usize, kinds: u64, salt: u64) -> Vec<u32> {
         let draws = crate::engine::Draws::new(salt, 1);
         (0..count).map(|i| draws.at(0, crate::base::Name(salt), i as u64).below(kinds) as u32).collect()
     }
 
     #[test]
-    fn both_tests_agree_with_all_choices_gone_through() {
+    fn both_rank_tests_match_brute_force_enumeration() {
         for salt in 0..60 {
             let (n, m) = (1 + salt as usize % 7, 1 + salt as usize / 7);
             for kinds in [2, 4, 1_000] {
-                let (few, many) = (values(n, kinds, salt), values(m, kinds, salt + 1_000));
+                let (few, many) = (sample_values(n, kinds, salt), sample_values(m, kinds, salt + 1_000));
                 let what = format!("{few:?} against {many:?}");
-                close(location(&few, &many), enumerated(&few, &many, |rank, _| rank), &what);
-                close(dispersion(&few, &many), enumerated(&few, &many, |rank, n| rank.abs_diff(n + 1)), &what);
+                assert_close(location(&few, &many), brute_force_tails(&few, &many, |rank, _| rank), &what);
+                assert_close(
+                    dispersion(&few, &many),
+                    brute_force_tails(&few, &many, |rank, n| rank.abs_diff(n + 1)),
+                    &what,
+                );
             }
         }
     }
 
     #[test]
-    fn the_fast_way_agrees_with_the_plain_dynamic_programme() {
+    fn the_fft_method_matches_plain_dynamic_programming() {
         for (n, m, kinds) in [(16, 60, 9), (30, 30, 50), (40, 45, 1_000_000), (3, 150, 1_000_000), (40, 90, 5)] {
-            let (few, many) = (values(n, kinds, 5), values(m, kinds, 6));
+            let (few, many) = (sample_values(n, kinds, 5), sample_values(m, kinds, 6));
             let (ranks, of_few) = mid_ranks(&few, &many);
-            let theirs = Tails::at(of_few.iter().sum(), &counted(&ranks, n));
-            close(location(&few, &many), theirs, &format!("{n} against {m}"));
+            let theirs = Tails::from_weights(of_few.iter().sum(), &count_subset_sums(&ranks, n));
+            assert_close(location(&few, &many), theirs, &format!("{n} against {m}"));
         }
     }
 
@@ -224,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn a_shift_is_one_of_location_and_a_spread_one_of_dispersion() {
+    fn location_test_detects_a_shift_and_dispersion_test_detects_a_spread() {
         let many: Vec<u32> = (0..1_000).collect();
         let shifted = [900, 910, 940, 960, 990];
         assert!(location(&shifted, &many).high < 1e-4);
@@ -236,20 +240,20 @@ mod tests {
     }
 
     #[test]
-    fn values_that_are_all_equal_tell_nothing() {
+    fn identical_values_are_never_significant() {
         let tails = location(&[0; 16], &[0; 1_000]);
         assert_eq!((tails.two_sided(), dispersion(&[7_u32; 2], &[7; 9]).two_sided()), (1.0, 1.0));
         assert_eq!(location::<u32>(&[], &[1, 2]), Tails::CERTAIN);
     }
 
     #[test]
-    fn the_least_probable_results_are_told_to_the_last_choice() {
+    fn extreme_results_get_accurate_p_values() {
         let many: Vec<u32> = (10..1_010).collect();
         let tails = location(&[1, 2], &many);
         // Only one of the C(1002, 2) = 501,501 subsets is this extreme.
         assert!((tails.low * 501_501.0 - 1.0).abs() < 1e-6, "{tails:?}");
         assert!((tails.high - 1.0).abs() < 1e-12);
         let sixteen: Vec<u32> = (2_000..2_016).collect();
-        assert_eq!(location(&sixteen, &many).high, SMALLEST);
+        assert_eq!(location(&sixteen, &many).high, MIN_P_VALUE);
     }
 }

@@ -8,12 +8,12 @@
 use super::{Interval, beta, binomial};
 
 /// Both parameters of the Jeffreys prior, Beta(0.5, 0.5), over the failure rate.
-const PRIOR: f64 = 0.5;
+const JEFFREYS_PRIOR: f64 = 0.5;
 
 /// The mixture weight given to a failure rate of zero when testing that the rate is below the bound. The value is our
 /// choice: any weight keeps the test valid. When no run fails, this one costs `ln(10 / 9) / bound`, about `0.11 /
 /// bound`, extra runs.
-const ON_ZERO: f64 = 0.9;
+const ZERO_RATE_WEIGHT: f64 = 0.9;
 
 /// The number of runs and of failures so far, counted in seed order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -114,19 +114,20 @@ impl RateTest {
 
     /// Returns the logarithm of the test martingale (the evidence) for the decision `on`. The martingale starts at 1.
     pub fn log_wealth(&self, count: Count, on: Decision) -> f64 {
-        let (a, b) = (count.failed as f64 + PRIOR, count.passed() as f64 + PRIOR);
+        let (a, b) = (count.failed as f64 + JEFFREYS_PRIOR, count.passed() as f64 + JEFFREYS_PRIOR);
         let part = |a, b| match on {
-            Decision::Below => beta::regularised(self.bound, a, b),
-            Decision::Above => beta::regularised(1.0 - self.bound, b, a),
+            Decision::Below => beta::regularised_incomplete(self.bound, a, b),
+            Decision::Above => beta::regularised_incomplete(1.0 - self.bound, b, a),
         };
-        let spread = log_mixture(count, self.bound) + libm::log(part(a, b)) - libm::log(part(PRIOR, PRIOR));
+        let spread = log_mixture_ratio(count, self.bound) + libm::log(part(a, b))
+            - libm::log(part(JEFFREYS_PRIOR, JEFFREYS_PRIOR));
         match on {
             Decision::Above => spread,
             // After any failure, the mixture component for a rate of zero has likelihood zero.
-            Decision::Below if count.failed > 0 => spread + libm::log(1.0 - ON_ZERO),
+            Decision::Below if count.failed > 0 => spread + libm::log(1.0 - ZERO_RATE_WEIGHT),
             Decision::Below => {
-                let zero = libm::log(ON_ZERO) - count.runs as f64 * libm::log1p(-self.bound);
-                log_sum(zero, spread + libm::log(1.0 - ON_ZERO))
+                let zero = libm::log(ZERO_RATE_WEIGHT) - count.runs as f64 * libm::log1p(-self.bound);
+                log_sum_exp(zero, spread + libm::log(1.0 - ZERO_RATE_WEIGHT))
             }
         }
     }
@@ -141,25 +142,25 @@ pub fn confidence_sequence(count: Count, confidence: f64) -> Interval {
     let enough = -libm::log(1.0 - confidence);
     // The mixture likelihood ratio is convex in the rate and has its minimum at the observed rate.
     let observed = if count.runs == 0 { 0.5 } else { count.failed as f64 / count.runs as f64 };
-    let refuted = |rate: f64| log_mixture(count, rate) >= enough;
-    let low = binomial::first(|rate| rate >= observed || !refuted(rate));
-    let high = binomial::first(|rate| rate > observed && refuted(rate));
+    let refuted = |rate: f64| log_mixture_ratio(count, rate) >= enough;
+    let low = binomial::bisect(|rate| rate >= observed || !refuted(rate));
+    let high = binomial::bisect(|rate| rate > observed && refuted(rate));
     Interval { low: if count.failed == 0 { 0.0 } else { low }, high: if count.passed() == 0 { 1.0 } else { high } }
 }
 
 /// Returns `ln(exp(one) + exp(other))` without overflow.
-fn log_sum(one: f64, other: f64) -> f64 {
+fn log_sum_exp(one: f64, other: f64) -> f64 {
     let (most, least) = (one.max(other), one.min(other));
     most + libm::log1p(libm::exp(least - most))
 }
 
 /// Returns the log-likelihood ratio of the Jeffreys mixture over all failure rates to the single failure rate `rate`.
-fn log_mixture(count: Count, rate: f64) -> f64 {
+fn log_mixture_ratio(count: Count, rate: f64) -> f64 {
     let (failed, passed) = (count.failed as f64, count.passed() as f64);
     let log_beta = |a: f64, b: f64| libm::lgamma(a) + libm::lgamma(b) - libm::lgamma(a + b);
     let times = |n: f64, log: f64| if n == 0.0 { 0.0 } else { n * log };
     let at_rate = times(failed, libm::log(rate)) + times(passed, libm::log1p(-rate));
-    log_beta(failed + PRIOR, passed + PRIOR) - log_beta(PRIOR, PRIOR) - at_rate
+    log_beta(failed + JEFFREYS_PRIOR, passed + JEFFREYS_PRIOR) - log_beta(JEFFREYS_PRIOR, JEFFREYS_PRIOR) - at_rate
 }
 
 #[cfg(test)]
@@ -170,7 +171,7 @@ mod tests {
 
     /// Returns the number of runs until `decide` reaches a decision, and that decision. Every `period`-th run fails;
     /// with a `period` of 0, none does.
-    fn decided(decide: impl Fn(Count) -> Option<Decision>, period: u64) -> (u64, Decision) {
+    fn run_until_decision(decide: impl Fn(Count) -> Option<Decision>, period: u64) -> (u64, Decision) {
         let mut count = Count::default();
         loop {
             count.push(period > 0 && (count.runs + 1).is_multiple_of(period));
@@ -181,33 +182,33 @@ mod tests {
     }
 
     #[test]
-    fn the_probability_ratio_stops_where_walds_formulas_say() {
+    fn the_sprt_stops_where_walds_formulas_predict() {
         // The last column is the number of passing runs needed to accept, such as ln(19) / ln(0.9999 / 0.999) in the
         // first case.
         for (acceptable, unacceptable, risk, green) in
             [(1e-4, 1e-3, 0.05, 3_270), (1e-4, 1e-3, 0.01, 5_103), (1e-3, 1e-2, 0.01, 508), (1e-4, 3e-4, 0.05, 14_719)]
         {
             let test = Sprt { acceptable, unacceptable, risk };
-            let (runs, decision) = decided(|count| test.decide(count), 0);
+            let (runs, decision) = run_until_decision(|count| test.decide(count), 0);
             assert!(runs.abs_diff(green) <= 1, "{runs} instead of {green}");
             assert_eq!(decision, Decision::Below);
         }
         let test = Sprt { acceptable: 1e-4, unacceptable: 1e-3, risk: 0.05 };
-        assert_eq!(decided(|count| test.decide(count), 10), (20, Decision::Above));
+        assert_eq!(run_until_decision(|count| test.decide(count), 10), (20, Decision::Above));
     }
 
     #[test]
-    fn betting_decides_a_green_run_after_hardly_more_than_a_fixed_number() {
+    fn with_no_failures_the_betting_test_needs_barely_more_runs_than_a_fixed_test() {
         let test = RateTest { bound: 1e-3, risk: 0.05 };
-        let (runs, decision) = decided(|count| test.decide(count), 0);
+        let (runs, decision) = run_until_decision(|count| test.decide(count), 0);
         assert_eq!(decision, Decision::Below);
         // A fixed-size test would need ln(20) / -ln(0.999) = 2,994.2 runs.
         assert!((2_995..3_150).contains(&runs), "{runs}");
-        assert_eq!(decided(|count| test.decide(count), 50).1, Decision::Above);
+        assert_eq!(run_until_decision(|count| test.decide(count), 50).1, Decision::Above);
     }
 
     /// Returns the expected value of the test martingale after 12 runs with true failure rate `rate`.
-    fn mean_wealth(test: RateTest, rate: f64, on: Decision) -> f64 {
+    fn expected_martingale(test: RateTest, rate: f64, on: Decision) -> f64 {
         let runs = 12;
         let weighed = |failed: u64| {
             let chance = crate::engine::ln_binomial_mass(failed as f64, runs as f64, rate);
@@ -217,25 +218,25 @@ mod tests {
     }
 
     #[test]
-    fn wealth_is_a_fair_game_at_the_bound() {
+    fn the_test_statistic_is_a_martingale_at_the_bound() {
         let test = RateTest { bound: 0.2, risk: 0.05 };
         for on in [Decision::Below, Decision::Above] {
-            let mean = mean_wealth(test, 0.2, on);
+            let mean = expected_martingale(test, 0.2, on);
             assert!((mean - 1.0).abs() < 1e-12, "{on:?}: {mean}");
         }
     }
 
     #[test]
-    fn wealth_never_grows_in_the_mean_where_the_bet_is_wrong() {
+    fn the_test_statistic_is_a_supermartingale_under_the_null_hypothesis() {
         let test = RateTest { bound: 0.2, risk: 0.05 };
         for (on, rate) in [(Decision::Below, 0.3), (Decision::Above, 0.1)] {
-            let mean = mean_wealth(test, rate, on);
+            let mean = expected_martingale(test, rate, on);
             assert!(mean < 1.0, "{on:?}: {mean}");
         }
     }
 
     #[test]
-    fn wrong_decisions_are_as_rare_as_promised_although_one_looks_after_every_run() {
+    fn error_rates_stay_nominal_when_testing_after_every_run() {
         // When the true rate equals the bound, both decisions are wrong. At most 2 x 5% of the 1,000 sequences should
         // reach one; the 99.9% upper limit of that count is 130.
         let test = RateTest { bound: 0.05, risk: 0.05 };
@@ -252,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn no_interval_of_a_sequence_misses_more_often_than_promised() {
+    fn a_confidence_sequence_achieves_its_nominal_coverage() {
         let draws = Draws::new(9, 1);
         let missed = (0..300_u64).filter(|sequence| {
             let mut count = Count::default();
@@ -265,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn a_sequence_is_wider_than_the_interval_for_a_fixed_number() {
+    fn a_confidence_sequence_is_wider_than_a_fixed_sample_interval() {
         for (failed, runs) in [(0, 100), (3, 50), (500, 10_000), (100, 100)] {
             let any_time = confidence_sequence(Count { failed, runs }, 0.95);
             let fixed = binomial::clopper_pearson(failed, runs, 0.95);

@@ -9,7 +9,7 @@
 
 use super::Interval;
 use super::binomial::upper_limit;
-use super::student::two_sided;
+use super::student::two_sided_critical_value;
 use crate::base::Name;
 use crate::engine::Draws;
 
@@ -104,7 +104,7 @@ pub fn estimate(replicates: &[Replicate], levels: usize, confidence: f64) -> Est
     let mean = replicates.iter().map(Replicate::estimate).sum::<f64>() / count;
     let squares: f64 = replicates.iter().map(|one| (one.estimate() - mean) * (one.estimate() - mean)).sum();
     let error = libm::sqrt(squares / (count - 1.0).max(1.0) / count);
-    let reach = error * two_sided(1.0 - confidence, (count - 1.0).max(1.0));
+    let reach = error * two_sided_critical_value(1.0 - confidence, (count - 1.0).max(1.0));
     let mut sums = vec![Passed::default(); levels];
     for (place, level) in replicates.iter().flat_map(|one| one.levels.iter().enumerate()) {
         if let Some(sum) = sums.get_mut(place) {
@@ -114,7 +114,8 @@ pub fn estimate(replicates: &[Replicate], levels: usize, confidence: f64) -> Est
     // Replicates that all found nothing have no variance, so bound the fraction of each level that was tried instead.
     let each = 1.0 - (1.0 - confidence) / levels.max(1) as f64;
     let limit = || sums.iter().map(|level| upper_limit(level.reached, level.runs, each)).product();
-    let interval = Interval { low: mean - reach, high: if mean > 0.0 { mean + reach } else { limit() } }.in_unit();
+    let interval =
+        Interval { low: mean - reach, high: if mean > 0.0 { mean + reach } else { limit() } }.clamp_to_unit();
     Estimate { mean, interval, levels: sums }
 }
 
@@ -124,22 +125,22 @@ mod tests {
 
     /// A random walk that starts at 1, steps up with probability `up` and otherwise down, and ends at 0 or `top`.
     /// Splitting levels are `step` apart.
-    struct Walk {
+    struct RandomWalk {
         up: f64,
         top: u64,
         step: u64,
     }
 
-    impl Walk {
+    impl RandomWalk {
         /// Returns the exact probability of reaching `top`, by the gambler's ruin formula `((q/p) - 1) / ((q/p)^top -
         /// 1)`.
-        fn probability(&self) -> f64 {
+        fn exact_probability(&self) -> f64 {
             let odds = (1.0 - self.up) / self.up;
             (odds - 1.0) / (libm::pow(odds, self.top as f64) - 1.0)
         }
     }
 
-    impl Rare for Walk {
+    impl Rare for RandomWalk {
         type State = u64;
         type Error = std::convert::Infallible;
         fn levels(&self) -> usize {
@@ -158,41 +159,41 @@ mod tests {
         }
     }
 
-    fn replicates(walk: &Walk, effort: u64, count: u64) -> Vec<Replicate> {
+    fn replicates(walk: &RandomWalk, effort: u64, count: u64) -> Vec<Replicate> {
         (1..=count).map(|seed| replicate(walk, effort, seed).expect("a walk ends")).collect()
     }
 
     #[test]
-    fn a_ruin_of_one_in_ten_million_is_found_with_a_few_thousand_runs() {
-        let walk = Walk { up: 0.3, top: 21, step: 2 };
+    fn a_one_in_ten_million_event_is_estimated_with_a_few_thousand_runs() {
+        let walk = RandomWalk { up: 0.3, top: 21, step: 2 };
         let found = estimate(&replicates(&walk, 500, 40), walk.levels(), 0.9999);
-        let known = walk.probability();
+        let known = walk.exact_probability();
         assert!(known < 3e-8 && found.interval.contains(known), "{known} {found:?}");
         assert!(found.interval.width() < known, "{known} {found:?}");
     }
 
     #[test]
     fn no_hit_gives_an_upper_limit_above_the_true_probability() {
-        let walk = Walk { up: 0.1, top: 13, step: 6 };
+        let walk = RandomWalk { up: 0.1, top: 13, step: 6 };
         let found = estimate(&replicates(&walk, 100, 10), walk.levels(), 0.95);
         assert_eq!((found.mean, found.interval.low), (0.0, 0.0));
-        assert!((walk.probability()..0.004).contains(&found.interval.high), "{found:?}");
+        assert!((walk.exact_probability()..0.004).contains(&found.interval.high), "{found:?}");
     }
 
     #[test]
-    fn the_mean_is_right_even_where_most_replicates_find_nothing() {
-        let walk = Walk { up: 0.35, top: 7, step: 3 };
+    fn the_estimate_is_unbiased_even_when_most_replicates_have_no_hits() {
+        let walk = RandomWalk { up: 0.35, top: 7, step: 3 };
         let found = estimate(&replicates(&walk, 4, 40_000), walk.levels(), 0.9999);
-        assert!(found.interval.contains(walk.probability()), "{} {found:?}", walk.probability());
+        assert!(found.interval.contains(walk.exact_probability()), "{} {found:?}", walk.exact_probability());
     }
 
     #[test]
-    fn intervals_contain_the_truth_about_as_often_as_they_say() {
-        let walk = Walk { up: 0.35, top: 9, step: 2 };
+    fn intervals_achieve_about_their_nominal_coverage() {
+        let walk = RandomWalk { up: 0.35, top: 9, step: 2 };
         let covers = |seed: u64| {
             let all: Vec<Replicate> =
                 (0..20).map(|one| replicate(&walk, 100, seed * 1_000 + one).expect("a walk ends")).collect();
-            estimate(&all, walk.levels(), 0.95).interval.contains(walk.probability())
+            estimate(&all, walk.levels(), 0.95).interval.contains(walk.exact_probability())
         };
         let covered = (1..=300).filter(|seed| covers(*seed)).count();
         // With 95% coverage, 285 of 300 intervals should contain the true value; fewer than 271 has probability 1e-4.

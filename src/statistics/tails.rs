@@ -22,7 +22,7 @@ impl Tails {
 
     /// Returns the tail probabilities at index `observed` of the discrete distribution given by `weights`, which need
     /// not sum to 1.
-    pub(super) fn at(observed: usize, weights: &[f64]) -> Tails {
+    pub(super) fn from_weights(observed: usize, weights: &[f64]) -> Tails {
         let sum = |weights: &[f64]| weights.iter().sum::<f64>();
         let total = sum(weights);
         let observed = observed.min(weights.len().saturating_sub(1));

@@ -11,21 +11,21 @@ use crate::world::messages::fact::StepPhase;
 
 /// The `aks-rolling` strategy: AKS's default node pool upgrade.
 pub static AKS_ROLLING: StrategyEntry = StrategyEntry {
-    entry: &ROLLING,
-    build: |values| Box::new(Run::new(rolling(values))),
+    entry: &ROLLING_ENTRY,
+    build: |values| Box::new(Run::new(rolling_plan(values))),
     target: Target::Needed,
     hides_etcd: true,
 };
 
 /// The `aks-blue-green` strategy, a preview feature of AKS.
 pub static AKS_BLUE_GREEN: StrategyEntry = StrategyEntry {
-    entry: &BLUE_GREEN,
-    build: |values| Box::new(Run::new(second_pool(values))),
+    entry: &BLUE_GREEN_ENTRY,
+    build: |values| Box::new(Run::new(blue_green_plan(values))),
     target: Target::Needed,
     hides_etcd: true,
 };
 
-static ROLLING: Entry = Entry {
+static ROLLING_ENTRY: Entry = Entry {
     name: "aks-rolling",
     about: "AKS rolling upgrade: adds buffer (surge) nodes, then drains and reimages the old nodes in place.",
     details: "AKS rejects a rolling upgrade if any PodDisruptionBudget (PDB) has maxUnavailable = 0, unless \
@@ -42,7 +42,7 @@ static ROLLING: Entry = Entry {
     sources: ROLLING_SOURCES,
 };
 
-static BLUE_GREEN: Entry = Entry {
+static BLUE_GREEN_ENTRY: Entry = Entry {
     name: "aks-blue-green",
     about: "AKS blue-green upgrade: doubles each node pool and drains the old nodes in batches. You can roll back \
             until the final soak ends.",
@@ -55,26 +55,26 @@ static BLUE_GREEN: Entry = Entry {
               drains. A rollback uncordons the blue nodes, then cordons, drains and deletes the green nodes. \
               rollproof simulates green nodes as new members of the same node pool.",
     settings: &BLUE_GREEN_SETTINGS,
-    sources: &[PREVIEW, UNSATISFIABLE],
+    sources: &[BLUE_GREEN_DOC, PDB_CHECK_SOURCE],
 };
 
 const ROLLING_SOURCES: &[&str] = &[
-    DOC,
+    ROLLING_DOC,
     "AKS documentation, upgrade-conceptual, upgrade-options",
     "Azure/AKS issues 4818 (no capacity for surge nodes), 5340 (cluster autoscaler during an upgrade)",
-    UNSATISFIABLE,
+    PDB_CHECK_SOURCE,
 ];
 /// Citation for the PodDisruptionBudget check that rejects an upgrade before it starts.
-const UNSATISFIABLE: &str = "AKS troubleshooting, \"UnsatisfiablePDB\"";
+const PDB_CHECK_SOURCE: &str = "AKS troubleshooting, \"UnsatisfiablePDB\"";
 /// From this version on, AKS falls back to a single buffer node if it lacks capacity for more. Source: AKS
 /// documentation, upgrade-aks-node-pools-rolling, "Customize node surge".
-const ONE_WILL_DO: Version = Version::new(1, 35, 0);
-const DOC: &str = "AKS documentation, upgrade-aks-node-pools-rolling";
-const PREVIEW: &str = "AKS documentation, blue-green-node-pool-upgrade";
+const SURGE_FALLBACK_SINCE: Version = Version::new(1, 35, 0);
+const ROLLING_DOC: &str = "AKS documentation, upgrade-aks-node-pools-rolling";
+const BLUE_GREEN_DOC: &str = "AKS documentation, blue-green-node-pool-upgrade";
 
-static ROLLING_SETTINGS: [Setting; 9] = ROLLING_OWN;
+static ROLLING_SETTINGS: [Setting; 9] = SHARED_ROLLING_SETTINGS;
 /// Settings of a rolling upgrade, shared with `aks-auto-upgrade`.
-pub(super) const ROLLING_OWN: [Setting; 9] = [
+pub(super) const SHARED_ROLLING_SETTINGS: [Setting; 9] = [
     START,
     setting(
         "max_surge",
@@ -82,7 +82,7 @@ pub(super) const ROLLING_OWN: [Setting; 9] = [
         "1",
         "Number of buffer nodes added to a node pool, and of nodes drained at a time (--max-surge). Use 0 only \
          together with `max_unavailable`. Newer AKS API versions show \"10%\".",
-        DOC,
+        ROLLING_DOC,
     ),
     setting(
         "max_unavailable",
@@ -90,21 +90,21 @@ pub(super) const ROLLING_OWN: [Setting; 9] = [
         "0",
         "Number of nodes drained and reimaged at a time when `max_surge` is 0 (--max-unavailable). Percentages round \
          up.",
-        DOC,
+        ROLLING_DOC,
     ),
     setting(
         "drain_timeout",
         Kind::Duration { min: Span::mins(5), max: Span::mins(24 * 60) },
         "\"30m\"",
         "Maximum time to drain one node (--drain-timeout).",
-        DOC,
+        ROLLING_DOC,
     ),
     setting(
         "node_soak_duration",
         Kind::Duration { min: Span::ZERO, max: Span::mins(30) },
         "\"0s\"",
         "Time to wait after draining a node before reimaging it (--node-soak-duration).",
-        DOC,
+        ROLLING_DOC,
     ),
     setting(
         "undrainable_node_behavior",
@@ -145,28 +145,28 @@ static BLUE_GREEN_SETTINGS: [Setting; 7] = [
         Kind::IntOrPercent,
         "\"10%\"",
         "Number of old (blue) nodes drained in each batch (--drain-batch-size). Percentages round up.",
-        PREVIEW,
+        BLUE_GREEN_DOC,
     ),
     setting(
         "drain_timeout",
         Kind::Duration { min: Span::mins(1), max: Span::mins(1440) },
         "\"30m\"",
         "Maximum time to drain one node before the upgrade fails.",
-        PREVIEW,
+        BLUE_GREEN_DOC,
     ),
     setting(
         "batch_soak_duration",
         Kind::Duration { min: Span::ZERO, max: Span::mins(1440) },
         "\"15m\"",
         "Time to wait after draining each batch of nodes (--batch-soak-duration).",
-        PREVIEW,
+        BLUE_GREEN_DOC,
     ),
     setting(
         "final_soak_duration",
         Kind::Duration { min: Span::ZERO, max: Span::mins(10_080) },
         "\"1h\"",
         "Time to wait after the last batch before deleting the old (blue) nodes (--final-soak-duration).",
-        PREVIEW,
+        BLUE_GREEN_DOC,
     ),
     setting(
         "rollback_after",
@@ -187,7 +187,7 @@ static BLUE_GREEN_SETTINGS: [Setting; 7] = [
 ];
 
 /// Builds the plan for a rolling upgrade. Its last stage upgrades the node pools.
-pub(super) fn rolling(values: &Values) -> Plan {
+pub(super) fn rolling_plan(values: &Values) -> Plan {
     let (surge, unavailable) = (values.int_or_percent("max_surge"), values.int_or_percent("max_unavailable"));
     let buffers = !is_zero(surge);
     let most = if buffers { Amount::up(surge) } else { Amount::up(unavailable) };
@@ -213,7 +213,7 @@ pub(super) fn rolling(values: &Values) -> Plan {
     let leaves = vec![Step::Cordon, drain, Step::Transition(Transition::Retire)];
     let pools = Stage {
         surge: buffers.then_some(Surge { by: SurgeBy::UpTo(most), until }),
-        scarce: Scarce::OneFrom(ONE_WILL_DO),
+        scarce: Scarce::OneFrom(SURGE_FALLBACK_SINCE),
         together: true,
         skips_gone: true,
         finish: if buffers { vec![Finish::RemoveExtras(leaves)] } else { Vec::new() },
@@ -221,11 +221,11 @@ pub(super) fn rolling(values: &Values) -> Plan {
         ..Stage::of("node pools", Groups::Workers, steps)
     };
     let asks = !values.flag("force_upgrade");
-    Plan::of(values.span("start"), upgrade(asks, pools.at_once(most)))
+    Plan::of(values.span("start"), upgrade_stages(asks, pools.at_once(most)))
 }
 
 /// Returns the stages of an AKS upgrade: the PodDisruptionBudget check (if `asks`), the control plane, then `pools`.
-fn upgrade(asks: bool, pools: Stage) -> Vec<Stage> {
+fn upgrade_stages(asks: bool, pools: Stage) -> Vec<Stage> {
     let check = Gate::of(vec![Condition::BudgetsPermit], WATCHES);
     let validation = Stage {
         select: Select::All,
@@ -237,7 +237,7 @@ fn upgrade(asks: bool, pools: Stage) -> Vec<Stage> {
     asked.into_iter().chain([managed_control_plane(), pools]).collect()
 }
 
-pub(super) fn second_pool(values: &Values) -> Plan {
+pub(super) fn blue_green_plan(values: &Values) -> Plan {
     let soak = Finish::Soak {
         span: values.span("final_soak_duration"),
         rollback_after: unless_zero(values, "rollback_after"),
@@ -258,5 +258,5 @@ pub(super) fn second_pool(values: &Values) -> Plan {
         skips_gone: true,
         ..blue_green("node pools", IntOrPercent::Percent(100), ready, drain)
     };
-    Plan::of(values.span("start"), upgrade(true, pools))
+    Plan::of(values.span("start"), upgrade_stages(true, pools))
 }

@@ -1,6 +1,6 @@
 //! Azure Kubernetes Service upgrades triggered by an auto-upgrade channel during planned maintenance.
 
-use super::aks::{ROLLING_OWN, rolling};
+use super::aks::{SHARED_ROLLING_SETTINGS, rolling_plan};
 use super::entry::{StrategyEntry, Target};
 use super::machinery::*;
 use crate::base::Span;
@@ -23,17 +23,17 @@ static ENTRY: Entry = Entry {
               from the scenario. The node-image channel reimages only the nodes. If the maintenance window closes \
               while a node pool is being upgraded, that pool is finished.",
     settings: &SETTINGS,
-    sources: &[CHANNELS, WINDOWS, "AKS documentation, upgrade-aks-node-pools-rolling"],
+    sources: &[CHANNELS_DOC, MAINTENANCE_DOC, "AKS documentation, upgrade-aks-node-pools-rolling"],
 };
 
-const CHANNELS: &str = "AKS documentation, auto-upgrade-cluster";
-const WINDOWS: &str = "AKS documentation, planned-maintenance: aksManagedAutoUpgradeSchedule, best effort only";
+const CHANNELS_DOC: &str = "AKS documentation, auto-upgrade-cluster";
+const MAINTENANCE_DOC: &str = "AKS documentation, planned-maintenance: aksManagedAutoUpgradeSchedule, best effort only";
 
 static SETTINGS: [Setting; 12] = settings();
 
 const fn settings() -> [Setting; 12] {
-    let [start, surge, unavailable, drain, soak, undrainable, blocked, force, node] = ROLLING_OWN;
-    const DAY: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
+    let [start, surge, unavailable, drain, soak, undrainable, blocked, force, node] = SHARED_ROLLING_SETTINGS;
+    const TIME_OF_DAY: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
     [
         start,
         setting(
@@ -42,21 +42,21 @@ const fn settings() -> [Setting; 12] {
             "\"stable\"",
             "AKS auto-upgrade channel: patch, stable and rapid upgrade the whole cluster; node-image updates only \
              the node images.",
-            CHANNELS,
+            CHANNELS_DOC,
         ),
         setting(
             "window_opens",
-            DAY,
+            TIME_OF_DAY,
             "\"0s\"",
             "Time of day at which the maintenance window opens. The simulation starts at midnight.",
-            WINDOWS,
+            MAINTENANCE_DOC,
         ),
         setting(
             "window_lasts",
-            DAY,
+            TIME_OF_DAY,
             "\"4h\"",
             "Length of the daily maintenance window. 0s allows upgrades at any time.",
-            WINDOWS,
+            MAINTENANCE_DOC,
         ),
         surge,
         unavailable,
@@ -70,7 +70,7 @@ const fn settings() -> [Setting; 12] {
 }
 
 pub(super) fn plan(values: &Values) -> Plan {
-    let mut plan = rolling(values);
+    let mut plan = rolling_plan(values);
     let one_by_one = |stage: Stage| Stage { together: false, ..stage };
     plan.stages = match values.choice("channel") {
         "node-image" => {

@@ -14,7 +14,7 @@ const EXTENDED_RUN_TIME: Span = Span::mins(7 * 24 * 60);
 
 /// Which annotations an upgrade tool honors, and when.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Honors {
+pub(super) enum HonoredAnnotations {
     Nothing,
     /// Karpenter drift without terminationGracePeriod skips an annotated node, and a node with an annotated pod.
     Drift,
@@ -31,57 +31,61 @@ pub(super) enum Honors {
 pub(super) struct Protection {
     /// When the protection expires; [`Time::NEVER`] if it does not.
     pub(super) until: Time,
-    subject: Subject,
+    subject: ProtectedObject,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Subject {
+enum ProtectedObject {
     Node(NodeId),
     DoNotDisruptPod(PodId),
     ExtendedDurationPod(PodId),
 }
 
-impl Honors {
+impl HonoredAnnotations {
     pub(super) const fn is_karpenter(self) -> bool {
-        matches!(self, Honors::Drift | Honors::BoundedDrift | Honors::Expiration)
+        matches!(self, HonoredAnnotations::Drift | HonoredAnnotations::BoundedDrift | HonoredAnnotations::Expiration)
     }
 
     /// Returns the annotation, if any, that keeps the tool from starting to replace `node` now.
-    pub(super) fn skips(self, node: NodeId, seen: &Reported<'_>) -> Option<Protection> {
+    pub(super) fn node_protection(self, node: NodeId, seen: &Reported<'_>) -> Option<Protection> {
         let mut pods = seen.pods_on(node).iter();
         match self {
-            Honors::Nothing | Honors::Expiration => None,
-            Honors::Drift => annotated_node(node, seen).or_else(|| pods.find_map(|pod| do_not_disrupt(*pod, seen))),
-            Honors::BoundedDrift => annotated_node(node, seen),
-            Honors::Autopilot => pods.find_map(|pod| extended_duration(*pod, seen)),
+            HonoredAnnotations::Nothing | HonoredAnnotations::Expiration => None,
+            HonoredAnnotations::Drift => {
+                node_do_not_disrupt(node, seen).or_else(|| pods.find_map(|pod| pod_do_not_disrupt(*pod, seen)))
+            }
+            HonoredAnnotations::BoundedDrift => node_do_not_disrupt(node, seen),
+            HonoredAnnotations::Autopilot => pods.find_map(|pod| extended_duration_protection(*pod, seen)),
         }
     }
 
     /// Returns the annotation, if any, that keeps the tool's drain from evicting `pod` now.
-    pub(super) fn spares(self, pod: PodId, seen: &Reported<'_>) -> Option<Protection> {
+    pub(super) fn pod_protection(self, pod: PodId, seen: &Reported<'_>) -> Option<Protection> {
         match self {
-            Honors::Nothing | Honors::Autopilot => None,
-            Honors::Drift | Honors::BoundedDrift | Honors::Expiration => do_not_disrupt(pod, seen),
+            HonoredAnnotations::Nothing | HonoredAnnotations::Autopilot => None,
+            HonoredAnnotations::Drift | HonoredAnnotations::BoundedDrift | HonoredAnnotations::Expiration => {
+                pod_do_not_disrupt(pod, seen)
+            }
         }
     }
 }
 
 impl Protection {
     /// Describes the annotation as a reason for waiting, for reports.
-    pub(super) fn reason(self, seen: &Reported<'_>) -> NotYet {
+    pub(super) fn wait_reason(self, seen: &Reported<'_>) -> NotYet {
         let label = |pod: PodId| seen.store().pod_label(pod, seen.spec);
         NotYet::Annotation(match self.subject {
-            Subject::Node(node) => format!(
+            ProtectedObject::Node(node) => format!(
                 "Karpenter does not replace node {}, which has the annotation karpenter.sh/do-not-disrupt",
                 seen.instance(node).label
             ),
-            Subject::DoNotDisruptPod(pod) => {
+            ProtectedObject::DoNotDisruptPod(pod) => {
                 format!(
                     "Karpenter does not evict pod {}, which has the annotation karpenter.sh/do-not-disrupt",
                     label(pod)
                 )
             }
-            Subject::ExtendedDurationPod(pod) => format!(
+            ProtectedObject::ExtendedDurationPod(pod) => format!(
                 "GKE Autopilot keeps pod {} for up to 7 days because of the annotation \
                  cluster-autoscaler.kubernetes.io/safe-to-evict=false",
                 label(pod)
@@ -90,26 +94,26 @@ impl Protection {
     }
 }
 
-fn annotated_node(node: NodeId, seen: &Reported<'_>) -> Option<Protection> {
+fn node_do_not_disrupt(node: NodeId, seen: &Reported<'_>) -> Option<Protection> {
     let listed = seen.store().layout().listed_node(seen.instance(node).pool, node)?;
-    listed.do_not_disrupt.then_some(Protection { until: Time::NEVER, subject: Subject::Node(node) })
+    listed.do_not_disrupt.then_some(Protection { until: Time::NEVER, subject: ProtectedObject::Node(node) })
 }
 
-fn do_not_disrupt(pod: PodId, seen: &Reported<'_>) -> Option<Protection> {
-    let lasts = match seen.store().layout().app(seen.store().pods().app(pod)).do_not_disrupt? {
+fn pod_do_not_disrupt(pod: PodId, seen: &Reported<'_>) -> Option<Protection> {
+    let lasts = match seen.store().layout().workload(seen.store().pods().app(pod)).do_not_disrupt? {
         DoNotDisrupt::Always => None,
         DoNotDisrupt::For(span) => Some(span),
     };
-    Some(Protection { until: protected_until(pod, lasts, seen)?, subject: Subject::DoNotDisruptPod(pod) })
+    Some(Protection { until: protected_until(pod, lasts, seen)?, subject: ProtectedObject::DoNotDisruptPod(pod) })
 }
 
-fn extended_duration(pod: PodId, seen: &Reported<'_>) -> Option<Protection> {
-    let is_annotated = seen.store().layout().app(seen.store().pods().app(pod)).safe_to_evict == Some(false);
+fn extended_duration_protection(pod: PodId, seen: &Reported<'_>) -> Option<Protection> {
+    let is_annotated = seen.store().layout().workload(seen.store().pods().app(pod)).safe_to_evict == Some(false);
     if !is_annotated || seen.is_of_daemon_set(pod) {
         return None;
     }
     let until = protected_until(pod, Some(EXTENDED_RUN_TIME), seen)?;
-    Some(Protection { until, subject: Subject::ExtendedDurationPod(pod) })
+    Some(Protection { until, subject: ProtectedObject::ExtendedDurationPod(pod) })
 }
 
 /// The end of a protection that `lasts` from the pod's creation. `None` if it is over, or if the pod is terminating.

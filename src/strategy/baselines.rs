@@ -12,23 +12,27 @@ use crate::strategy::drain::DrainSettings;
 use crate::world::messages::disturbance::MasterProcess;
 
 /// The `in-place-no-drain` strategy: upgrades every node in place without draining it.
-pub static IN_PLACE_NO_DRAIN: StrategyEntry = entry(&IN_PLACE, |values| Box::new(Run::new(in_place(values))));
+pub static IN_PLACE_NO_DRAIN: StrategyEntry =
+    strategy_entry(&IN_PLACE_ENTRY, |values| Box::new(Run::new(in_place_plan(values))));
 /// The `big-bang` strategy: terminates all nodes of a group at once.
-pub static BIG_BANG: StrategyEntry = entry(&BANG, |values| Box::new(Run::new(big_bang(values))));
+pub static BIG_BANG: StrategyEntry =
+    strategy_entry(&BIG_BANG_ENTRY, |values| Box::new(Run::new(big_bang_plan(values))));
 /// The `masters-parallel` strategy: replaces several control-plane nodes at a time.
-pub static MASTERS_PARALLEL: StrategyEntry = entry(&PARALLEL, |values| Box::new(Run::new(masters_parallel(values))));
+pub static MASTERS_PARALLEL: StrategyEntry =
+    strategy_entry(&PARALLEL_ENTRY, |values| Box::new(Run::new(parallel_control_plane_plan(values))));
 /// The `delete-drain` strategy: drains nodes by deleting pods instead of evicting them.
-pub static DELETE_DRAIN: StrategyEntry = entry(&DELETE, |values| Box::new(Run::new(delete_drain(values))));
+pub static DELETE_DRAIN: StrategyEntry =
+    strategy_entry(&DELETE_DRAIN_ENTRY, |values| Box::new(Run::new(delete_drain_plan(values))));
 
-const fn entry(entry: &'static Entry, build: fn(&Values) -> Box<dyn super::Actor>) -> StrategyEntry {
+const fn strategy_entry(entry: &'static Entry, build: fn(&Values) -> Box<dyn super::Actor>) -> StrategyEntry {
     StrategyEntry { entry, build, target: Target::Needed, hides_etcd: false }
 }
 
-const OURS: &str = "rollproof's choice: this strategy is a deliberately unsafe example, not a real tool";
-const SKEW: &str =
+const OWN_CHOICE: &str = "rollproof's choice: this strategy is a deliberately unsafe example, not a real tool";
+const SKEW_POLICY_SOURCE: &str =
     "Kubernetes documentation, \"Version Skew Policy\": drain a node before a minor version upgrade of its kubelet";
 
-static IN_PLACE: Entry = Entry {
+static IN_PLACE_ENTRY: Entry = Entry {
     name: "in-place-no-drain",
     about: "Unsafe example: upgrades every node in place without cordoning or draining it.",
     details: "The in-place-no-drain strategy upgrades the control-plane nodes, then the workers, without draining \
@@ -38,7 +42,7 @@ static IN_PLACE: Entry = Entry {
               installed and the kubelet restarts, as do the static pods on a control-plane node. Other pods keep \
               running.",
     settings: &IN_PLACE_SETTINGS,
-    sources: &[SKEW],
+    sources: &[SKEW_POLICY_SOURCE],
 };
 
 static IN_PLACE_SETTINGS: [Setting; 3] = [
@@ -48,33 +52,33 @@ static IN_PLACE_SETTINGS: [Setting; 3] = [
         Kind::Choice(&["reboot", "kubelet"]),
         "\"reboot\"",
         "How each node is upgraded: by rebooting it, or by restarting only the kubelet and static pods.",
-        OURS,
+        OWN_CHOICE,
     ),
-    count("at_once", (1, 5000), "1", "nodes", "Number of worker nodes upgraded at a time.", OURS),
+    count("at_once", (1, 5000), "1", "nodes", "Number of worker nodes upgraded at a time.", OWN_CHOICE),
 ];
 
-static BANG: Entry = Entry {
+static BIG_BANG_ENTRY: Entry = Entry {
     name: "big-bang",
     about: "Unsafe example: terminates all nodes of a node group at once and lets the group launch replacements.",
     details: "The big-bang strategy terminates all control-plane nodes together, then all nodes of each worker group \
          together, without cordoning, draining or validating the cluster first. etcd has no quorum until the \
          replacement control-plane nodes are up; its data survives on its volumes.",
-    settings: &BANG_SETTINGS,
+    settings: &BIG_BANG_SETTINGS,
     sources: &["kops issue 7315: control-plane nodes replaced a second apart, without drains or validation"],
 };
 
-static BANG_SETTINGS: [Setting; 2] = [
+static BIG_BANG_SETTINGS: [Setting; 2] = [
     START,
     setting(
         "include_control_plane",
         Kind::Bool,
         "true",
         "Whether the control-plane nodes are replaced too. If false, only workers are replaced.",
-        OURS,
+        OWN_CHOICE,
     ),
 ];
 
-static PARALLEL: Entry = Entry {
+static PARALLEL_ENTRY: Entry = Entry {
     name: "masters-parallel",
     about: "Unsafe example: replaces several control-plane nodes at a time, then workers one at a time.",
     details: "The masters-parallel strategy replaces several control-plane nodes at once. Each node is cordoned, \
@@ -84,20 +88,22 @@ static PARALLEL: Entry = Entry {
     sources: &["etcd documentation, FAQ: \"What is failure tolerance?\""],
 };
 
-static PARALLEL_SETTINGS: [Setting; 2] =
-    [START, count("masters_at_once", (1, 9), "2", "nodes", "Number of control-plane nodes replaced at a time.", OURS)];
+static PARALLEL_SETTINGS: [Setting; 2] = [
+    START,
+    count("masters_at_once", (1, 9), "2", "nodes", "Number of control-plane nodes replaced at a time.", OWN_CHOICE),
+];
 
-static DELETE: Entry = Entry {
+static DELETE_DRAIN_ENTRY: Entry = Entry {
     name: "delete-drain",
     about: "Unsafe example: drains nodes by deleting pods instead of evicting them, which bypasses \
             PodDisruptionBudgets.",
     details: "The delete-drain strategy runs `kubectl drain --disable-eviction` on one node at a time, control-plane \
          nodes first. The node is then terminated, and its replacement must become Ready.",
-    settings: &DELETE_SETTINGS,
+    settings: &DELETE_DRAIN_SETTINGS,
     sources: &["kubectl pkg/cmd/drain/drain.go, --disable-eviction"],
 };
 
-static DELETE_SETTINGS: [Setting; 4] = [
+static DELETE_DRAIN_SETTINGS: [Setting; 4] = [
     START,
     FORCE,
     DELETE_EMPTYDIR_DATA,
@@ -106,11 +112,11 @@ static DELETE_SETTINGS: [Setting; 4] = [
         SPAN,
         "\"5s\"",
         "Time to wait after draining a node before terminating it, like --post-drain-delay in kOps.",
-        OURS,
+        OWN_CHOICE,
     ),
 ];
 
-fn in_place(values: &Values) -> Plan {
+fn in_place_plan(values: &Values) -> Plan {
     let ready = Gate::of(vec![Condition::NodeReady, Condition::StaticPods], SCRIPT_LOOKS);
     let (masters, workers) = match values.choice("how") {
         "kubelet" => {
@@ -141,7 +147,7 @@ fn in_place(values: &Values) -> Plan {
     )
 }
 
-fn big_bang(values: &Values) -> Plan {
+fn big_bang_plan(values: &Values) -> Plan {
     let everything = Amount::count(u32::MAX);
     let steps = vec![Step::Transition(Transition::Terminate), Step::Gate(node_ready(SCRIPT_LOOKS))];
     let workers = Stage::of("workers", Groups::Workers, steps.clone()).at_once(everything);
@@ -150,14 +156,14 @@ fn big_bang(values: &Values) -> Plan {
     Plan::of(values.span("start"), stages)
 }
 
-fn masters_parallel(values: &Values) -> Plan {
+fn parallel_control_plane_plan(values: &Values) -> Plan {
     let at_once = Amount::count(u32::try_from(values.count("masters_at_once")).unwrap_or(u32::MAX));
     let workers = replaced(drain_within(Span::mins(15)), Span::secs(5));
     let workers = Stage::of("workers", Groups::Workers, workers);
     Plan::of(values.span("start"), vec![replaced_masters(at_once), workers])
 }
 
-fn delete_drain(values: &Values) -> Plan {
+fn delete_drain_plan(values: &Values) -> Plan {
     let how = DrainSettings { past_budgets: true, ..typed_drain(values).unwrap_or_default() };
     let drain = Step::Drain(Drain { how, on_deadline: OnDeadline::Fail });
     let replace = replaced(drain, values.span("post_drain_delay"));

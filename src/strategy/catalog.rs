@@ -54,7 +54,7 @@ pub static CATALOG: &[&StrategyEntry] = &[
 ];
 
 /// The strategies that upgrade nodes in place and preserve their disks.
-static IN_PLACE: &[&StrategyEntry] = &[
+static IN_PLACE_STRATEGIES: &[&StrategyEntry] = &[
     &by_hand::BY_HAND,
     &kubectl_drain::KUBECTL_DRAIN,
     &none::NONE,
@@ -77,7 +77,7 @@ impl StrategyEntry {
     /// is not known in advance.
     pub fn replaces_machines(&self) -> bool {
         let among = |all: &[&StrategyEntry]| all.iter().any(|other| std::ptr::eq(*other, self));
-        among(CATALOG) && !among(IN_PLACE) && !std::ptr::eq(self, &own_plan::PLAN)
+        among(CATALOG) && !among(IN_PLACE_STRATEGIES) && !std::ptr::eq(self, &own_plan::PLAN)
     }
 }
 
@@ -108,7 +108,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_entry_is_sound_and_builds_from_its_defaults() {
+    fn every_strategy_is_valid_and_builds_with_default_settings() {
         for strategy in CATALOG {
             assert_eq!(strategy.entry.mistakes(), Vec::<String>::new());
             let actor = (strategy.build)(&strategy.entry.defaults());
@@ -117,14 +117,14 @@ mod tests {
     }
 
     #[test]
-    fn a_name_is_unique_and_found() {
+    fn strategy_names_are_unique_and_can_be_looked_up() {
         for strategy in CATALOG {
             assert!(std::ptr::eq(find(strategy.entry.name).expect("it is listed"), *strategy));
         }
     }
 
     #[test]
-    fn a_slip_in_a_name_is_answered_with_the_nearest() {
+    fn a_misspelled_strategy_name_gets_the_closest_suggestion() {
         assert_eq!(find("kosp").expect_err("no such name").nearest, Some("kops"));
         assert_eq!(find("terraform").expect_err("no such name").nearest, None);
     }

@@ -18,19 +18,19 @@ pub static CLUSTER_API: StrategyEntry = StrategyEntry {
 
 /// Interval between drain retries. Source: cluster-api core/reconcilers/machine/machine_controller.go,
 /// drainRetryInterval.
-const DRAIN_PASS: Span = Span::secs(20);
+const DRAIN_RETRY: Span = Span::secs(20);
 /// On an unreachable node, the drain stops waiting for a pod this long after its deletion. Source: cluster-api
 /// core/reconcilers/machine/machine_controller.go, drainNode.
-const UNREACHABLE: Span = Span::secs(1);
+const UNREACHABLE_POD_WAIT: Span = Span::secs(1);
 /// Interval between preflight checks. Source: cluster-api controlplane/kubeadm, preflightFailedRequeueAfter.
-const PREFLIGHT: Span = Span::secs(15);
+const PREFLIGHT_INTERVAL: Span = Span::secs(15);
 /// Delay before a failed reconcile is retried. Estimate: roughly the middle of controller-runtime's exponential
 /// backoff.
-const RECONCILE: Span = Span::secs(10);
+const RECONCILE_RETRY: Span = Span::secs(10);
 
 /// Retry interval while removing an etcd member is unsafe. Source: cluster-api controlplane/kubeadm,
 /// deleteRequeueAfter.
-const REMOVAL: Span = Span::secs(30);
+const MEMBER_REMOVAL_RETRY: Span = Span::secs(30);
 
 static ENTRY: Entry = Entry {
     name: "cluster-api",
@@ -57,8 +57,9 @@ static ENTRY: Entry = Entry {
     ],
 };
 
-const MD: &str = "cluster-api core/reconcilers/machinedeployment/machinedeployment_rollout_rollingupdate.go";
-const MACHINE: &str = "cluster-api core/reconcilers/machine/machine_controller.go";
+const DEPLOYMENT_SOURCE: &str =
+    "cluster-api core/reconcilers/machinedeployment/machinedeployment_rollout_rollingupdate.go";
+const MACHINE_SOURCE: &str = "cluster-api core/reconcilers/machine/machine_controller.go";
 
 static SETTINGS: [Setting; 6] = [
     START,
@@ -76,7 +77,7 @@ static SETTINGS: [Setting; 6] = [
         Kind::IntOrPercent,
         "1",
         "Maximum number of extra Machines in a MachineDeployment during the rollout (maxSurge). Percentages round up.",
-        MD,
+        DEPLOYMENT_SOURCE,
     ),
     setting(
         "max_unavailable",
@@ -84,14 +85,14 @@ static SETTINGS: [Setting; 6] = [
         "0",
         "Maximum number of Machines in a MachineDeployment that may be unavailable during the rollout \
          (maxUnavailable). Percentages round down.",
-        MD,
+        DEPLOYMENT_SOURCE,
     ),
     setting(
         "min_ready_seconds",
         SPAN,
         "\"0s\"",
         "Time for which a new Machine must be Ready before it counts as available (minReadySeconds).",
-        MD,
+        DEPLOYMENT_SOURCE,
     ),
     setting(
         "node_drain_timeout",
@@ -99,17 +100,17 @@ static SETTINGS: [Setting; 6] = [
         "\"0s\"",
         "Maximum time to drain a node before its Machine is deleted with the remaining pods (nodeDrainTimeout). 0s \
          waits indefinitely.",
-        MACHINE,
+        MACHINE_SOURCE,
     ),
 ];
 
 pub(super) fn plan(values: &Values) -> Plan {
     let timeout = unless_zero(values, "node_drain_timeout");
-    let skip_wait = Some(SkipWait { after: UNREACHABLE, unreachable: true });
-    let how = DrainSettings { retry: DRAIN_PASS, look: DRAIN_PASS, timeout, skip_wait, ..DrainSettings::new() };
+    let skip_wait = Some(SkipWait { after: UNREACHABLE_POD_WAIT, unreachable: true });
+    let how = DrainSettings { retry: DRAIN_RETRY, look: DRAIN_RETRY, timeout, skip_wait, ..DrainSettings::new() };
     let drain = Step::Drain(Drain { how, on_deadline: OnDeadline::GoOn });
-    let preflight = Gate::of(vec![Condition::ControlPlane], PREFLIGHT);
-    let masters = masters(values.count("control_plane_max_surge"), &preflight, &drain);
+    let preflight = Gate::of(vec![Condition::ControlPlane], PREFLIGHT_INTERVAL);
+    let masters = control_plane_steps(values.count("control_plane_max_surge"), &preflight, &drain);
     let (surge, unavailable) = (values.int_or_percent("max_surge"), values.int_or_percent("max_unavailable"));
     let min_ready = values.span("min_ready_seconds");
     // Approximate minReadySeconds with two successful checks that are `min_ready` apart.
@@ -122,13 +123,13 @@ pub(super) fn plan(values: &Values) -> Plan {
         Step::Transition(Transition::Replace),
         Step::Gate(ready),
     ];
-    let on_error = OnError { quorum: Action::Retry(REMOVAL), ..OnError::retries(RECONCILE) };
+    let on_error = OnError { quorum: Action::Retry(MEMBER_REMOVAL_RETRY), ..OnError::retries(RECONCILE_RETRY) };
     let masters = Stage { on_error, ..Stage::of("control plane", Groups::Masters, masters) };
     let workers = Stage {
         skips_gone: true,
         before: Some(preflight),
         pace: surge_and(surge, unavailable),
-        on_error: OnError::retries(RECONCILE),
+        on_error: OnError::retries(RECONCILE_RETRY),
         ..Stage::of("machine deployments", Groups::Workers, workers)
     };
     Plan::of(values.span("start"), vec![masters, workers])
@@ -136,14 +137,14 @@ pub(super) fn plan(values: &Values) -> Plan {
 
 /// Returns the steps that replace one control-plane node. The new node joins before the old one leaves, or afterwards
 /// if `surge` is 0.
-fn masters(surge: u64, preflight: &Gate, drain: &Step) -> Vec<Step> {
+fn control_plane_steps(surge: u64, preflight: &Gate, drain: &Step) -> Vec<Step> {
     let joins = Step::Surge { most: Amount::count(1), until: node_ready(WATCHES) };
-    let others = Gate::of(vec![Condition::OtherMasters], PREFLIGHT);
+    let others = Gate::of(vec![Condition::OtherMasters], PREFLIGHT_INTERVAL);
     let leaves = vec![
         Step::MoveLeader,
         Step::Cordon,
         drain.clone(),
-        Step::Gate(Gate::of(vec![Condition::MemberRemovable], REMOVAL)),
+        Step::Gate(Gate::of(vec![Condition::MemberRemovable], MEMBER_REMOVAL_RETRY)),
         Step::RemoveMember,
         Step::Deregister,
     ];
@@ -160,33 +161,33 @@ fn masters(surge: u64, preflight: &Gate, drain: &Step) -> Vec<Step> {
 /// control-plane nodes.
 pub fn refused(values: &Values, masters: u32) -> Option<String> {
     let scales_in = values.count("control_plane_max_surge") == 0;
-    (scales_in && masters < SCALE_IN_MASTERS).then(|| {
+    (scales_in && masters < SCALE_IN_MIN_REPLICAS).then(|| {
         format!(
-            "control_plane_max_surge = 0 requires at least {SCALE_IN_MASTERS} control-plane nodes, but the cluster \
-             has {masters}: Cluster API would remove a node before adding its replacement"
+            "control_plane_max_surge = 0 requires at least {SCALE_IN_MIN_REPLICAS} control-plane nodes, but the \
+             cluster has {masters}: Cluster API would remove a node before adding its replacement"
         )
     })
 }
 
 /// Minimum number of control-plane nodes for a rollout with maxSurge 0. Source: cluster-api controlplane/kubeadm
 /// webhook, validateRolloutStrategy.
-const SCALE_IN_MASTERS: u32 = 3;
+const SCALE_IN_MIN_REPLICAS: u32 = 3;
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::strategy::stage::{Stage, secs, spec};
+    use crate::strategy::test_harness::{Harness, secs, spec};
 
     /// Returns the index of the first log line that starts with `order`.
-    fn first(stage: &Stage, order: &str) -> usize {
+    fn log_index(stage: &Harness, order: &str) -> usize {
         let begins = |(_, line): &(crate::base::Time, String)| line.starts_with(order);
         stage.log.iter().position(begins).unwrap_or_else(|| panic!("no {order}:\n{}", stage.transcript()))
     }
 
     // cluster-api controlplane/kubeadm/reconcilers/kubeadmcontrolplane: scale up, then scale down, one at a time.
     #[test]
-    fn a_master_joins_before_an_old_one_hands_over_and_its_member_goes_before_its_machine() {
-        let mut stage = Stage::new(spec(3, 0), (CLUSTER_API.build)(&ENTRY.defaults()));
+    fn new_control_plane_node_joins_before_the_old_member_and_instance_are_removed() {
+        let mut stage = Harness::new(spec(3, 0), (CLUSTER_API.build)(&ENTRY.defaults()));
         stage.run_until(secs(7_200));
         assert_eq!(stage.ended.as_ref().map(|(_, result)| result), Some(&Ok(())), "{}", stage.transcript());
         let order = [
@@ -197,7 +198,7 @@ mod tests {
             "order deregister server 1",
             "order retire master-1",
         ];
-        assert!(order.map(|order| first(&stage, order)).is_sorted(), "{}", stage.transcript());
+        assert!(order.map(|order| log_index(&stage, order)).is_sorted(), "{}", stage.transcript());
         assert_eq!(stage.members.members().map(|member| member.0).collect::<Vec<_>>(), [3, 4, 5]);
         assert_eq!(stage.log.iter().filter(|(_, line)| line.starts_with("order grow masters")).count(), 3);
     }

@@ -1,8 +1,8 @@
 //! Amazon EKS Auto Mode: a control-plane upgrade followed by AWS-managed Karpenter drift.
 
-use super::eks_managed::{CONTROL_PLANE_TIMEOUT, NEXT_UPDATE};
+use super::eks_managed::{CONTROL_PLANE_TIMEOUT, NODE_UPDATE_DELAY};
 use super::entry::{StrategyEntry, Target};
-use super::karpenter_drift::{BUDGET, COMMAND_TIMEOUT, Drift, drifted_nodes};
+use super::karpenter_drift::{COMMAND_TIMEOUT, DISRUPTION_BUDGET, DriftSettings, drift_stage};
 use super::machinery::parts::reverting_control_plane;
 use super::machinery::*;
 use super::start::START;
@@ -10,8 +10,12 @@ use crate::base::Span;
 use crate::config::{Entry, Setting, Values};
 
 /// The `eks-auto` strategy.
-pub static EKS_AUTO: StrategyEntry =
-    StrategyEntry { entry: &ENTRY, build: |values| Box::new(run(values)), target: Target::Needed, hides_etcd: true };
+pub static EKS_AUTO: StrategyEntry = StrategyEntry {
+    entry: &ENTRY,
+    build: |values| Box::new(build_actor(values)),
+    target: Target::Needed,
+    hides_etcd: true,
+};
 
 static ENTRY: Entry = Entry {
     name: "eks-auto",
@@ -26,35 +30,35 @@ static ENTRY: Entry = Entry {
     settings: &SETTINGS,
     sources: &[
         "EKS user guide, \"Update existing cluster to new Kubernetes version\", considerations for Auto Mode",
-        POOLS,
+        NODE_POOL_DOC,
         "karpenter pkg/controllers/disruption/types.go: NewCandidate",
     ],
 };
 
-const POOLS: &str = "EKS user guide, \"Create a node pool for EKS Auto Mode\"";
+const NODE_POOL_DOC: &str = "EKS user guide, \"Create a node pool for EKS Auto Mode\"";
 
 static SETTINGS: [Setting; 5] = [
     START,
-    BUDGET,
+    DISRUPTION_BUDGET,
     setting(
         "termination_grace_period",
         SPAN,
         "\"24h\"",
         "Maximum time from a node's deletion until its pods are removed regardless of PodDisruptionBudgets (NodePool \
          terminationGracePeriod). 0s means unset; Auto Mode's built-in NodePools always set it.",
-        POOLS,
+        NODE_POOL_DOC,
     ),
     COMMAND_TIMEOUT,
     CONTROL_PLANE_TIMEOUT,
 ];
 
-pub(super) fn run(values: &Values) -> Run {
-    let drift = Drift {
+pub(super) fn build_actor(values: &Values) -> Run {
+    let drift = DriftSettings {
         pace: Pace::Budget { most: Amount::up(values.int_or_percent("budget")), during: None },
         grace: unless_zero(values, "termination_grace_period"),
         command_timeout: values.span("command_timeout"),
     };
     let masters = reverting_control_plane(values.span("control_plane_timeout").max(Span::secs(1)));
-    let pools = Stage { delay: NEXT_UPDATE, ..drifted_nodes(&drift) };
-    Run::new(Plan::of(values.span("start"), vec![masters, pools])).honoring(drift.honors())
+    let pools = Stage { delay: NODE_UPDATE_DELAY, ..drift_stage(&drift) };
+    Run::new(Plan::of(values.span("start"), vec![masters, pools])).honoring_annotations(drift.honored_annotations())
 }

@@ -11,7 +11,7 @@ use crate::world::messages::fact::StepPhase;
 
 /// The `eks-managed` strategy: managed node groups with `updateStrategy: DEFAULT`.
 pub static EKS_MANAGED: StrategyEntry = StrategyEntry {
-    entry: &DEFAULT,
+    entry: &DEFAULT_ENTRY,
     build: |values| Box::new(Run::new(plan(values, true))),
     target: Target::Needed,
     hides_etcd: true,
@@ -19,7 +19,7 @@ pub static EKS_MANAGED: StrategyEntry = StrategyEntry {
 
 /// The `eks-managed-minimal` strategy: managed node groups with `updateStrategy: MINIMAL`.
 pub static EKS_MANAGED_MINIMAL: StrategyEntry = StrategyEntry {
-    entry: &MINIMAL,
+    entry: &MINIMAL_ENTRY,
     build: |values| Box::new(Run::new(plan(values, false))),
     target: Target::Needed,
     hides_etcd: true,
@@ -27,9 +27,9 @@ pub static EKS_MANAGED_MINIMAL: StrategyEntry = StrategyEntry {
 
 /// Delay between the end of the control-plane update and the start of the node update, which must be requested
 /// separately. Estimate.
-pub(super) const NEXT_UPDATE: Span = Span::mins(1);
+pub(super) const NODE_UPDATE_DELAY: Span = Span::mins(1);
 
-static DEFAULT: Entry = Entry {
+static DEFAULT_ENTRY: Entry = Entry {
     name: "eks-managed",
     about: "EKS managed node groups: adds nodes, cordons all old nodes at once, then drains them. The update fails if \
             a drain exceeds 15 minutes.",
@@ -52,7 +52,7 @@ static DEFAULT: Entry = Entry {
     sources: SOURCES,
 };
 
-static MINIMAL: Entry = Entry {
+static MINIMAL_ENTRY: Entry = Entry {
     name: "eks-managed-minimal",
     about: "EKS managed node groups with updateStrategy MINIMAL: terminates old nodes before launching replacements, \
             and adds no extra nodes.",
@@ -72,8 +72,8 @@ const SOURCES: &[&str] = &[
     "focaaby/ironman-eks-example, docs/example/ch11: audit log showing that a node is labelled before its node group \
      terminates it",
 ];
-const API: &str = "EKS API reference, NodegroupUpdateConfig";
-const GUIDE: &str = "EKS user guide, \"Understand each phase of node updates\"";
+const API_DOC: &str = "EKS API reference, NodegroupUpdateConfig";
+const USER_GUIDE: &str = "EKS user guide, \"Understand each phase of node updates\"";
 
 pub(super) const CONTROL_PLANE_TIMEOUT: Setting = setting(
     "control_plane_timeout",
@@ -92,7 +92,7 @@ static SETTINGS: [Setting; 7] = [
         "1",
         "Number of nodes in a node group drained at a time (maxUnavailable or maxUnavailablePercentage). EKS allows \
          from 1 to 100.",
-        API,
+        API_DOC,
     ),
     setting(
         "force",
@@ -100,7 +100,7 @@ static SETTINGS: [Setting; 7] = [
         "false",
         "Whether EKS deletes pods that a PodDisruptionBudget prevents it from evicting, instead of failing the \
          update (--force).",
-        GUIDE,
+        USER_GUIDE,
     ),
     CONTROL_PLANE_TIMEOUT,
     setting(
@@ -108,14 +108,14 @@ static SETTINGS: [Setting; 7] = [
         SPAN,
         "\"15m\"",
         "Maximum time to evict all pods from one node. Not configurable in EKS.",
-        GUIDE,
+        USER_GUIDE,
     ),
     setting(
         "post_drain_wait",
         SPAN,
         "\"60s\"",
         "Time to wait after a drain for load balancers to deregister the node. Not configurable in EKS.",
-        GUIDE,
+        USER_GUIDE,
     ),
     setting(
         "node_timeout",
@@ -139,7 +139,7 @@ pub(super) fn plan(values: &Values, grows: bool) -> Plan {
         steps.splice(0..0, [Step::Cordon, Step::Exclude]);
     }
     let group = Stage {
-        delay: NEXT_UPDATE,
+        delay: NODE_UPDATE_DELAY,
         order: Order::Random,
         skips_gone: true,
         ..Stage::of("node groups", Groups::Workers, steps)
@@ -159,12 +159,12 @@ pub(super) fn plan(values: &Values, grows: bool) -> Plan {
             Finish::ShrinkGroup(vec![Step::Exclude, Step::Cordon, leaves, Step::Transition(Transition::Retire)]),
         ];
     } else {
-        group.finish = vec![Finish::Gate(node_ready_group(values))];
+        group.finish = vec![Finish::Gate(group_ready_check(values))];
     }
     group.on_error.api = Action::Retry(Span::secs(10));
     Plan::of(values.span("start"), vec![reverting_control_plane(values.span("control_plane_timeout")), group])
 }
 
-fn node_ready_group(values: &Values) -> Gate {
+fn group_ready_check(values: &Values) -> Gate {
     Gate { conditions: vec![Condition::GroupReady], ..node_ready(WATCHES).within(values.span("node_timeout")) }
 }

@@ -10,8 +10,12 @@ use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::drain::DrainSettings;
 
 /// The `eksctl` strategy.
-pub static EKSCTL: StrategyEntry =
-    StrategyEntry { entry: &ENTRY, build: |values| Box::new(run(values)), target: Target::Needed, hides_etcd: true };
+pub static EKSCTL: StrategyEntry = StrategyEntry {
+    entry: &ENTRY,
+    build: |values| Box::new(build_actor(values)),
+    target: Target::Needed,
+    hides_etcd: true,
+};
 
 static ENTRY: Entry = Entry {
     name: "eksctl",
@@ -23,11 +27,11 @@ static ENTRY: Entry = Entry {
               The new nodes belong to the same node pool, but zone rebalancing does not weigh the two groups against \
               each other. For managed node groups, which EKS upgrades itself, see eks-managed.",
     settings: &SETTINGS,
-    sources: &["EKS user guide, eksctl, \"Unmanaged nodegroups\"", DRAIN, FLAGS],
+    sources: &["EKS user guide, eksctl, \"Unmanaged nodegroups\"", DRAIN_SOURCE, FLAGS_SOURCE],
 };
 
-const DRAIN: &str = "eksctl-io/eksctl pkg/drain/nodegroup.go";
-const FLAGS: &str = "eksctl-io/eksctl pkg/ctl/delete/nodegroup.go";
+const DRAIN_SOURCE: &str = "eksctl-io/eksctl pkg/drain/nodegroup.go";
+const FLAGS_SOURCE: &str = "eksctl-io/eksctl pkg/ctl/delete/nodegroup.go";
 /// Interval between retries of a blocked eviction. Source: eksctl-io/eksctl pkg/ctl/delete/nodegroup.go,
 /// --pod-eviction-wait-period.
 const EVICTION_RETRY: Span = Span::secs(10);
@@ -35,31 +39,31 @@ const EVICTION_RETRY: Span = Span::secs(10);
 static SETTINGS: [Setting; 6] = [
     START,
     CONTROL_PLANE_TIMEOUT,
-    count("parallel", (1, 25), "1", "nodes", "Number of nodes drained at a time (--parallel).", FLAGS),
+    count("parallel", (1, 25), "1", "nodes", "Number of nodes drained at a time (--parallel).", FLAGS_SOURCE),
     setting(
         "drain_timeout",
         SPAN,
         "\"25m\"",
         "Maximum time to drain a whole node group before the command fails (--timeout).",
-        DRAIN,
+        DRAIN_SOURCE,
     ),
     setting(
         "max_grace_period",
         SPAN,
         "\"10m\"",
         "Upper limit on the termination grace period of drained pods (--max-grace-period).",
-        FLAGS,
+        FLAGS_SOURCE,
     ),
     setting(
         "disable_eviction",
         Kind::Bool,
         "false",
         "Whether pods are deleted instead of evicted, which bypasses PodDisruptionBudgets (--disable-eviction).",
-        FLAGS,
+        FLAGS_SOURCE,
     ),
 ];
 
-pub(super) fn run(values: &Values) -> Run {
+pub(super) fn build_actor(values: &Values) -> Run {
     Run::new(plan(values)).sharing_drain_timeout()
 }
 

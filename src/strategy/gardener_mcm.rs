@@ -19,14 +19,14 @@ pub static GARDENER_MCM: StrategyEntry = StrategyEntry {
 /// Interval between retries of a blocked eviction. Source: machine-controller-manager pkg/util/provider/drain/drain.go.
 const EVICTION_RETRY: Span = Span::secs(20);
 /// Timeout of a forced drain. Source: machine-controller-manager pkg/util/provider/drain/drain.go.
-const FORCED: Span = Span::mins(1);
+const FORCED_DRAIN_TIMEOUT: Span = Span::mins(1);
 /// Delay before a failed reconcile is retried. Source: machine-controller-manager pkg/util/provider/machineutils,
 /// ShortRetry.
-const SHORT_RETRY: Span = Span::secs(5);
+const RECONCILE_RETRY: Span = Span::secs(5);
 
 /// Maximum delay before a node's agent applies a new configuration; each node has a different delay. Source:
 /// gardener/gardener pkg/apis/config/resourcemanager/v1alpha1/defaults.go, NodeAgentReconciliationDelay: MaxDelay.
-const AGENT_DELAY: Span = Span::mins(5);
+const MAX_AGENT_DELAY: Span = Span::mins(5);
 
 static ENTRY: Entry = Entry {
     name: "gardener-mcm",
@@ -47,13 +47,13 @@ static ENTRY: Entry = Entry {
         "gardener/machine-controller-manager pkg/controller/deployment_rolling.go",
         "gardener/machine-controller-manager pkg/util/provider/app/options/options.go",
         "gardener/gardener pkg/component/nodemanagement/machinecontrollermanager/provider.go",
-        PATCHES,
+        UPDATES_DOC,
     ],
 };
 
-const PATCHES: &str = "gardener/gardener docs/usage/shoot-operations/shoot_updates.md";
-const OPTIONS: &str = "gardener/machine-controller-manager pkg/util/provider/app/options/options.go";
-const WORKER: &str = "Gardener API, Worker.maxSurge and maxUnavailable";
+const UPDATES_DOC: &str = "gardener/gardener docs/usage/shoot-operations/shoot_updates.md";
+const OPTIONS_SOURCE: &str = "gardener/machine-controller-manager pkg/util/provider/app/options/options.go";
+const WORKER_API_DOC: &str = "Gardener API, Worker.maxSurge and maxUnavailable";
 
 static SETTINGS: [Setting; 6] = [
     START,
@@ -62,28 +62,28 @@ static SETTINGS: [Setting; 6] = [
         Kind::IntOrPercent,
         "1",
         "Maximum number of extra Machines in a worker pool during the rollout (maxSurge).",
-        WORKER,
+        WORKER_API_DOC,
     ),
     setting(
         "max_unavailable",
         Kind::IntOrPercent,
         "0",
         "Maximum number of Machines in a worker pool that may be unavailable during the rollout (maxUnavailable).",
-        WORKER,
+        WORKER_API_DOC,
     ),
     setting(
         "machine_creation_timeout",
         SPAN,
         "\"20m\"",
         "Maximum time for a new Machine to become Ready before it is replaced (machineCreationTimeout).",
-        OPTIONS,
+        OPTIONS_SOURCE,
     ),
     setting(
         "machine_drain_timeout",
         SPAN,
         "\"2h\"",
         "Maximum time to drain a node before its remaining pods are force-deleted (machineDrainTimeout).",
-        OPTIONS,
+        OPTIONS_SOURCE,
     ),
     count(
         "max_evict_retries",
@@ -92,7 +92,7 @@ static SETTINGS: [Setting; 6] = [
         "retries",
         "Number of times a rejected eviction is retried, 20 s apart, before the pod is force-deleted \
          (maxEvictRetries).",
-        OPTIONS,
+        OPTIONS_SOURCE,
     ),
 ];
 
@@ -110,7 +110,7 @@ pub(super) fn plan(values: &Values) -> Plan {
     let steps = vec![
         surge_first(surge, ready.clone()),
         Step::Cordon,
-        Step::Drain(Drain { how, on_deadline: OnDeadline::Force(FORCED) }),
+        Step::Drain(Drain { how, on_deadline: OnDeadline::Force(FORCED_DRAIN_TIMEOUT) }),
         Step::Transition(Transition::Replace),
         Step::Gate(node_ready(WATCHES)),
     ];
@@ -120,15 +120,15 @@ pub(super) fn plan(values: &Values) -> Plan {
         skips_gone: true,
         premark: Premark::SoftTaint,
         pace: surge_and(surge, unavailable),
-        on_error: OnError::retries(SHORT_RETRY),
+        on_error: OnError::retries(RECONCILE_RETRY),
         ..Stage::of("worker pools", Groups::Workers, steps)
     };
     let agents = vec![Step::Transition(Transition::Kubelet), Step::Gate(node_ready(WATCHES))];
     let patches = Stage {
         select: Select::OlderPatch,
         skips_gone: true,
-        pace: Pace::Lock { capacity: u32::MAX, period: AGENT_DELAY, ttl: None },
-        on_error: OnError::retries(SHORT_RETRY),
+        pace: Pace::Lock { capacity: u32::MAX, period: MAX_AGENT_DELAY, ttl: None },
+        on_error: OnError::retries(RECONCILE_RETRY),
         ..Stage::of("kubelets", Groups::WorkersAsOne, agents)
     };
     Plan::of(values.span("start"), vec![managed_control_plane(), patches, pools])

@@ -1,8 +1,8 @@
 //! Google Kubernetes Engine in Autopilot mode: surge upgrades whose settings GKE chooses.
 
-use super::annotations::Honors;
+use super::annotations::HonoredAnnotations;
 use super::entry::{StrategyEntry, Target};
-use super::gke_surge::{DRAIN_LIMIT, LEAVES, WINDOW, on_error};
+use super::gke_surge::{DRAIN_LIMIT, LB_EXCLUSION_SOURCE, MAINTENANCE_DOC, error_policy};
 use super::machinery::parts::{FORCED, WATCHES, managed_control_plane, node_ready, surge_and, surge_first};
 use super::machinery::*;
 use super::start::START;
@@ -11,8 +11,12 @@ use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::drain::DrainSettings;
 
 /// The `gke-autopilot` strategy.
-pub static GKE_AUTOPILOT: StrategyEntry =
-    StrategyEntry { entry: &ENTRY, build: |values| Box::new(run(values)), target: Target::Needed, hides_etcd: true };
+pub static GKE_AUTOPILOT: StrategyEntry = StrategyEntry {
+    entry: &ENTRY,
+    build: |values| Box::new(build_actor(values)),
+    target: Target::Needed,
+    hides_etcd: true,
+};
 
 static ENTRY: Entry = Entry {
     name: "gke-autopilot",
@@ -25,14 +29,14 @@ static ENTRY: Entry = Entry {
               Spot nodes. Pods that a PodDisruptionBudget still protects after one hour are deleted. GKE decides how \
               many nodes to upgrade at a time, up to 20; rollproof uses `nodes_at_once`. Nothing is rolled back.",
     settings: &SETTINGS,
-    sources: &[DOC, LEAVES],
+    sources: &[DOC, LB_EXCLUSION_SOURCE],
 };
 
 const DOC: &str = "GKE documentation, \"Autopilot cluster upgrades\"";
 /// Maximum termination grace period during an upgrade. Source: GKE documentation, "Autopilot cluster upgrades".
-const GRACE: Span = Span::mins(10);
+const MAX_GRACE_PERIOD: Span = Span::mins(10);
 /// Maximum termination grace period on a Spot node. Source: GKE documentation, "Autopilot cluster upgrades".
-const SPOT_GRACE: Span = Span::secs(25);
+const MAX_SPOT_GRACE_PERIOD: Span = Span::secs(25);
 
 static SETTINGS: [Setting; 6] = [
     START,
@@ -52,16 +56,16 @@ static SETTINGS: [Setting; 6] = [
         DOC,
     ),
     DRAIN_LIMIT,
-    window_opens("maintenance_window_start", WINDOW),
-    window_lasts("maintenance_window_duration", WINDOW),
+    window_opens("maintenance_window_start", MAINTENANCE_DOC),
+    window_lasts("maintenance_window_duration", MAINTENANCE_DOC),
 ];
 
-pub(super) fn run(values: &Values) -> Run {
+pub(super) fn build_actor(values: &Values) -> Run {
     let at_once = IntOrPercent::Int(u32::try_from(values.count("nodes_at_once")).unwrap_or(u32::MAX));
     let ready = node_ready(WATCHES).provisions();
     let how = DrainSettings {
         timeout: Some(values.span("drain_limit")),
-        grace_max: Some(if values.flag("spot") { SPOT_GRACE } else { GRACE }),
+        grace_max: Some(if values.flag("spot") { MAX_SPOT_GRACE_PERIOD } else { MAX_GRACE_PERIOD }),
         ..DrainSettings::new()
     };
     let steps = vec![
@@ -76,10 +80,10 @@ pub(super) fn run(values: &Values) -> Run {
         order: Order::Random,
         pace: surge_and(at_once, IntOrPercent::Int(0)),
         skips_gone: true,
-        on_error: on_error(),
+        on_error: error_policy(),
         ..Stage::of("node groups", Groups::Workers, steps)
     };
     let window = daily_window(values, "maintenance_window_start", "maintenance_window_duration", false);
     let plan = Plan { window, ..Plan::of(values.span("start"), vec![managed_control_plane(), workers]) };
-    Run::new(plan).honoring(Honors::Autopilot)
+    Run::new(plan).honoring_annotations(HonoredAnnotations::Autopilot)
 }

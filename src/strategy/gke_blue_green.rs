@@ -1,7 +1,7 @@
 //! Google Kubernetes Engine: blue-green upgrades of node pools.
 
 use super::entry::{StrategyEntry, Target};
-use super::gke_surge::{DRAIN_LIMIT, LEAVES, WINDOW, on_error};
+use super::gke_surge::{DRAIN_LIMIT, LB_EXCLUSION_SOURCE, MAINTENANCE_DOC, error_policy};
 use super::machinery::parts::{WATCHES, blue_green, drain_then_force, managed_control_plane};
 use super::machinery::*;
 use super::start::START;
@@ -34,11 +34,11 @@ static ENTRY: Entry = Entry {
     sources: &[
         "GKE documentation, \"Node upgrade strategies\", blue-green upgrades",
         "GKE REST reference, BlueGreenSettings",
-        LEAVES,
+        LB_EXCLUSION_SOURCE,
     ],
 };
 
-const REST: &str = "GKE REST reference, BlueGreenSettings";
+const REST_API_DOC: &str = "GKE REST reference, BlueGreenSettings";
 
 static SETTINGS: [Setting; 11] = [
     START,
@@ -47,14 +47,14 @@ static SETTINGS: [Setting; 11] = [
         Kind::IntOrPercent,
         "1",
         "Number of old (blue) nodes drained in each batch (batchNodeCount or batchPercentage). 0 skips draining.",
-        REST,
+        REST_API_DOC,
     ),
     setting(
         "batch_soak_duration",
         SPAN,
         "\"0s\"",
         "Time to wait after draining each batch of nodes (batchSoakDuration).",
-        REST,
+        REST_API_DOC,
     ),
     setting(
         "node_pool_soak_duration",
@@ -62,7 +62,7 @@ static SETTINGS: [Setting; 11] = [
         "\"1h\"",
         "Time to wait after the last batch before deleting the old (blue) nodes (nodePoolSoakDuration). GKE allows \
          up to 7 days.",
-        REST,
+        REST_API_DOC,
     ),
     DRAIN_LIMIT,
     setting(
@@ -95,8 +95,8 @@ static SETTINGS: [Setting; 11] = [
         "Whether a rollback respects PodDisruptionBudgets while draining the new (green) nodes (--respect-pdb).",
         "gcloud container node-pools rollback",
     ),
-    window_opens("maintenance_window_start", WINDOW),
-    window_lasts("maintenance_window_duration", WINDOW),
+    window_opens("maintenance_window_start", MAINTENANCE_DOC),
+    window_lasts("maintenance_window_duration", MAINTENANCE_DOC),
 ];
 
 pub(super) fn plan(values: &Values) -> Plan {
@@ -121,7 +121,7 @@ pub(super) fn plan(values: &Values) -> Plan {
         rollback: Rollback { after: unless_zero(values, "cancel_after"), drain: back },
         order: Order::Random,
         finish: vec![finish, Finish::RetireOld],
-        on_error: on_error(),
+        on_error: error_policy(),
         ..blue_green("node pools", IntOrPercent::Percent(100), ready, steps)
     };
     let window = daily_window(values, "maintenance_window_start", "maintenance_window_duration", true);

@@ -31,7 +31,7 @@ static ENTRY: Entry = Entry {
         "GKE documentation, \"Node upgrade strategies\"",
         "GKE documentation, \"Standard cluster upgrades\"",
         "GKE REST reference, UpgradeSettings",
-        LEAVES,
+        LB_EXCLUSION_SOURCE,
     ],
 };
 
@@ -39,14 +39,14 @@ const DOC: &str = "GKE REST reference, UpgradeSettings";
 
 /// Citation for the label that removes a draining node from load balancers backed by network endpoint groups. Older
 /// load balancers, backed by instance groups, keep the node.
-pub(super) const LEAVES: &str =
+pub(super) const LB_EXCLUSION_SOURCE: &str =
     "kubernetes/ingress-gce pull 1615: load balancers exclude nodes labelled operation.gke.io/type=drain";
 
 /// Citation for GKE maintenance windows.
-pub(super) const WINDOW: &str = "GKE documentation, \"Maintenance windows and exclusions\"";
+pub(super) const MAINTENANCE_DOC: &str = "GKE documentation, \"Maintenance windows and exclusions\"";
 
 /// Delay before a failed operation is retried. Estimate: GKE does not document it.
-const RETRY: Span = Span::secs(10);
+const RETRY_DELAY: Span = Span::secs(10);
 
 /// The `drain_limit` setting, shared by all GKE strategies.
 pub(super) const DRAIN_LIMIT: Setting = setting(
@@ -76,8 +76,8 @@ static SETTINGS: [Setting; 7] = [
         DOC,
     ),
     DRAIN_LIMIT,
-    window_opens("maintenance_window_start", WINDOW),
-    window_lasts("maintenance_window_duration", WINDOW),
+    window_opens("maintenance_window_start", MAINTENANCE_DOC),
+    window_lasts("maintenance_window_duration", MAINTENANCE_DOC),
     setting(
         "node_timeout",
         SPAN,
@@ -88,8 +88,8 @@ static SETTINGS: [Setting; 7] = [
 ];
 
 /// Returns GKE's error policy: retry failed drains and API requests, and stop on any other error.
-pub(super) fn on_error() -> OnError {
-    let again = Action::Retry(RETRY);
+pub(super) fn error_policy() -> OnError {
+    let again = Action::Retry(RETRY_DELAY);
     OnError { api: again, drain: again, ..OnError::all(Action::StopRun) }
 }
 
@@ -108,7 +108,7 @@ pub(super) fn plan(values: &Values) -> Plan {
         skips_gone: true,
         order: Order::Random,
         pace: surge_and(surge, unavailable),
-        on_error: on_error(),
+        on_error: error_policy(),
         ..Stage::of("node pools", Groups::Workers, steps)
     };
     let window = daily_window(values, "maintenance_window_start", "maintenance_window_duration", false);

@@ -6,9 +6,9 @@
 //! otherwise fall too far behind).
 
 use super::actor::{Actor, Orders, Wait};
+use super::actor_sequence::ActorSequence;
 use super::machinery::Window;
 use super::plan_check::{Refusal, plan_check};
-use super::relay::Relay;
 use super::skew::SkewPolicy;
 use crate::base::Version;
 use crate::world::messages::command::Answer;
@@ -58,11 +58,11 @@ pub fn walk_check(from: Version, hops: &[Version]) -> Result<(), Refusal> {
 /// Returns the control-plane and worker versions to reach at each upgrade step. With `jump`, workers stay at their
 /// version until the following step would violate the kubelet skew limit, and then catch up with the control plane.
 pub fn goals(from: Version, hops: &[Version], jump: bool) -> Vec<Goal> {
-    goals_within(from, hops, jump.then_some(SkewPolicy::Kubernetes))
+    goals_within_skew(from, hops, jump.then_some(SkewPolicy::Kubernetes))
 }
 
 /// Like [`goals`], but workers jump as far as the given policy allows.
-pub(crate) fn goals_within(from: Version, hops: &[Version], jump: Option<SkewPolicy>) -> Vec<Goal> {
+pub(crate) fn goals_within_skew(from: Version, hops: &[Version], jump: Option<SkewPolicy>) -> Vec<Goal> {
     let (mut nodes, mut before) = (from, from);
     let mut goals = Vec::new();
     for (index, plane) in hops.iter().enumerate() {
@@ -83,13 +83,13 @@ pub struct Hops {
     /// The strategy in its initial state, cloned for each upgrade step.
     fresh: Box<dyn Actor>,
     /// The strategy instance that runs the current upgrade step.
-    relay: Relay,
+    relay: ActorSequence,
 }
 
 impl Hops {
     /// Wraps `actor` so that it runs once for each of `goals`.
     pub fn new(actor: Box<dyn Actor>, goals: Vec<Goal>) -> Hops {
-        Hops { goals, at: 0, fresh: actor.clone(), relay: Relay::new(actor) }
+        Hops { goals, at: 0, fresh: actor.clone(), relay: ActorSequence::new(actor) }
     }
 }
 
@@ -109,7 +109,7 @@ impl Actor for Hops {
                 seen.goal.plane
             ));
             self.at += 1;
-            self.relay.hand_over(self.fresh.clone(), orders);
+            self.relay.switch_to(self.fresh.clone(), orders);
         }
     }
 
@@ -134,13 +134,13 @@ mod tests {
         text.parse().expect("a version")
     }
 
-    fn nodes(from: &str, to: &str, jump: bool) -> Vec<String> {
+    fn worker_versions(from: &str, to: &str, jump: bool) -> Vec<String> {
         let hops = each_minor(version(from), version(to));
         goals(version(from), &hops, jump).iter().map(|goal| goal.nodes.to_string()).collect()
     }
 
     #[test]
-    fn each_minor_is_walked_at_its_last_patch() {
+    fn each_intermediate_minor_version_uses_its_last_patch_release() {
         let hops = each_minor(version("1.14.10"), version("1.17.4"));
         assert_eq!(hops.iter().map(ToString::to_string).collect::<Vec<_>>(), ["1.15.12", "1.16.15", "1.17.4"]);
         assert_eq!(walk_check(version("1.14.10"), &hops), Ok(()));
@@ -150,16 +150,16 @@ mod tests {
     // Kubernetes documentation, "Version Skew Policy": kubelets may lag by two minor versions, or three from kubelet
     // 1.25 on.
     #[test]
-    fn jumping_workers_are_taken_along_when_the_next_hop_would_leave_them_too_far_behind() {
-        assert_eq!(nodes("1.14.10", "1.17.4", false), ["1.15.12", "1.16.15", "1.17.4"]);
-        assert_eq!(nodes("1.14.10", "1.17.4", true), ["1.14.10", "1.16.15", "1.17.4"]);
-        assert_eq!(nodes("1.14.10", "1.16.0", true), ["1.14.10", "1.16.0"]);
-        assert_eq!(nodes("1.25.0", "1.28.0", true), ["1.25.0", "1.25.0", "1.28.0"]);
-        assert_eq!(nodes("1.24.0", "1.27.0", true), ["1.24.0", "1.26.15", "1.27.0"]);
+    fn workers_that_skip_versions_are_upgraded_before_exceeding_the_skew_limit() {
+        assert_eq!(worker_versions("1.14.10", "1.17.4", false), ["1.15.12", "1.16.15", "1.17.4"]);
+        assert_eq!(worker_versions("1.14.10", "1.17.4", true), ["1.14.10", "1.16.15", "1.17.4"]);
+        assert_eq!(worker_versions("1.14.10", "1.16.0", true), ["1.14.10", "1.16.0"]);
+        assert_eq!(worker_versions("1.25.0", "1.28.0", true), ["1.25.0", "1.25.0", "1.28.0"]);
+        assert_eq!(worker_versions("1.24.0", "1.27.0", true), ["1.24.0", "1.26.15", "1.27.0"]);
     }
 
     #[test]
-    fn a_way_back_leads_to_the_hop_before() {
+    fn a_rollback_targets_the_previous_upgrade_step() {
         let hops = each_minor(version("1.14.10"), version("1.17.4"));
         let goals = goals(version("1.14.10"), &hops, false);
         let before: Vec<String> = goals.iter().map(|goal| goal.before.to_string()).collect();
@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn a_walk_may_not_skip_a_minor_nor_go_back() {
+    fn an_upgrade_path_may_not_skip_a_minor_version_or_downgrade() {
         let walk = |hops: &[&str]| {
             let hops: Vec<Version> = hops.iter().map(|hop| version(hop)).collect();
             walk_check(version("1.14.10"), &hops)

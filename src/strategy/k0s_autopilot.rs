@@ -18,7 +18,7 @@ pub static K0S_AUTOPILOT: StrategyEntry = StrategyEntry {
 };
 
 /// Timeout of one attempt to drain a worker. Source: k0s `pkg/autopilot/controller/signal/k0s/cordon.go`, Timeout.
-const ATTEMPT: Span = Span::secs(120);
+const DRAIN_ATTEMPT_TIMEOUT: Span = Span::secs(120);
 
 static ENTRY: Entry = Entry {
     name: "k0s-autopilot",
@@ -70,7 +70,11 @@ fn plan(values: &Values) -> Plan {
         Step::Transition(Transition::Kubelet),
         back.clone(),
     ];
-    let how = DrainSettings { retry: NO_DELAY, attempts: Some(controllers_attempts(ATTEMPT)), ..DrainSettings::new() };
+    let how = DrainSettings {
+        retry: NO_DELAY,
+        attempts: Some(controllers_attempts(DRAIN_ATTEMPT_TIMEOUT)),
+        ..DrainSettings::new()
+    };
     let worker = vec![
         fetch,
         Step::Cordon,

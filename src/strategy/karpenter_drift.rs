@@ -1,6 +1,6 @@
 //! Karpenter: nodes that have drifted from their NodePool are replaced within its disruption budget.
 
-use super::annotations::Honors;
+use super::annotations::HonoredAnnotations;
 use super::entry::{StrategyEntry, Target};
 use super::machinery::parts::{WATCHES, managed_control_plane, node_ready};
 use super::machinery::*;
@@ -10,17 +10,21 @@ use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::drain::{Bypass, DrainSettings};
 
 /// The `karpenter-drift` strategy.
-pub static KARPENTER_DRIFT: StrategyEntry =
-    StrategyEntry { entry: &ENTRY, build: |values| Box::new(run(values)), target: Target::Needed, hides_etcd: true };
+pub static KARPENTER_DRIFT: StrategyEntry = StrategyEntry {
+    entry: &ENTRY,
+    build: |values| Box::new(build_actor(values)),
+    target: Target::Needed,
+    hides_etcd: true,
+};
 
 /// Interval between retries of a blocked eviction. Karpenter's backoff starts lower and is capped at this value.
 /// Source: karpenter pkg/controllers/node/termination/terminator/eviction.go, evictionQueueMaxDelay.
 const EVICTION_RETRY: Span = Span::secs(10);
 /// Minimum duration of a drain. Source: karpenter pkg/controllers/node/termination/controller.go, MinDrainTime.
-const LEAST_DRAIN: Span = Span::secs(5);
+const MIN_DRAIN_TIME: Span = Span::secs(5);
 /// Interval between checks for drifted nodes. Source: karpenter pkg/controllers/disruption/controller.go,
 /// pollingPeriod.
-pub(super) const POLLING: Span = Span::secs(10);
+pub(super) const DRIFT_POLL_INTERVAL: Span = Span::secs(10);
 
 static ENTRY: Entry = Entry {
     name: "karpenter-drift",
@@ -47,15 +51,15 @@ static ENTRY: Entry = Entry {
     ],
 };
 
-const BUDGETS: &str = "karpenter pkg/apis/v1/nodepool.go, Budget";
+const BUDGET_SOURCE: &str = "karpenter pkg/apis/v1/nodepool.go, Budget";
 
-pub(super) const BUDGET: Setting = setting(
+pub(super) const DISRUPTION_BUDGET: Setting = setting(
     "budget",
     Kind::IntOrPercent,
     "\"10%\"",
     "NodePool disruption budget: the maximum number of nodes disrupted at a time (disruption.budgets.nodes). \
      Percentages round up. 0 blocks all node replacements.",
-    BUDGETS,
+    BUDGET_SOURCE,
 );
 pub(super) const COMMAND_TIMEOUT: Setting = setting(
     "command_timeout",
@@ -68,20 +72,20 @@ pub(super) const COMMAND_TIMEOUT: Setting = setting(
 
 static SETTINGS: [Setting; 7] = [
     START,
-    BUDGET,
+    DISRUPTION_BUDGET,
     setting(
         "scheduled_budget",
         Kind::IntOrPercent,
         "0",
         "Maximum number of nodes disrupted at a time during the daily period set by `schedule` and `duration`.",
-        BUDGETS,
+        BUDGET_SOURCE,
     ),
     setting(
         "schedule",
         Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) },
         "\"0s\"",
         "Time of day (UTC) at which `scheduled_budget` becomes active. The simulation starts at midnight.",
-        BUDGETS,
+        BUDGET_SOURCE,
     ),
     setting(
         "duration",
@@ -89,7 +93,7 @@ static SETTINGS: [Setting; 7] = [
         "\"0s\"",
         "How long `scheduled_budget` stays active each day. The smallest active disruption budget applies. 0s \
          disables the scheduled budget.",
-        BUDGETS,
+        BUDGET_SOURCE,
     ),
     setting(
         "termination_grace_period",
@@ -103,7 +107,7 @@ static SETTINGS: [Setting; 7] = [
 ];
 
 /// Settings for replacing drifted nodes.
-pub(super) struct Drift {
+pub(super) struct DriftSettings {
     /// How many nodes of a NodePool may be disrupted at a time.
     pub(super) pace: Pace,
     /// The NodePool's `terminationGracePeriod`, if set.
@@ -112,58 +116,58 @@ pub(super) struct Drift {
     pub(super) command_timeout: Span,
 }
 
-impl Drift {
-    pub(super) fn honors(&self) -> Honors {
-        if self.grace.is_some() { Honors::BoundedDrift } else { Honors::Drift }
+impl DriftSettings {
+    pub(super) fn honored_annotations(&self) -> HonoredAnnotations {
+        if self.grace.is_some() { HonoredAnnotations::BoundedDrift } else { HonoredAnnotations::Drift }
     }
 }
 
 /// Returns the drain step of Karpenter's termination controller. `grace` is the NodePool's `terminationGracePeriod`,
 /// which bounds the drain.
-pub(super) fn termination(grace: Option<Span>) -> Step {
+pub(super) fn termination_drain(grace: Option<Span>) -> Step {
     let how = DrainSettings {
         retry: EVICTION_RETRY,
         timeout: grace,
         look: WATCHES,
         bypass: grace.map(|_| Bypass::GraceBeforeDeadline),
         critical_last: true,
-        least: LEAST_DRAIN,
+        least: MIN_DRAIN_TIME,
         ..DrainSettings::new()
     };
     Step::Drain(Drain { how, on_deadline: OnDeadline::Force(parts::FORCED) })
 }
 
 /// Returns the stage that replaces drifted nodes in all NodePools in parallel, each within its own disruption budget.
-pub(super) fn drifted_nodes(drift: &Drift) -> Stage {
+pub(super) fn drift_stage(drift: &DriftSettings) -> Stage {
     let ready = node_ready(WATCHES).within(drift.command_timeout).provisions();
     let steps = vec![
         Step::Cordon,
         Step::Surge { most: Amount::count(u32::MAX), until: ready },
         Step::Exclude,
         Step::Deregister,
-        termination(drift.grace),
+        termination_drain(drift.grace),
         Step::Transition(Transition::Replace),
         Step::Gate(node_ready(WATCHES)),
     ];
     Stage {
         together: true,
         skips_gone: true,
-        admits: if drift.grace.is_some() { Admits::Any } else { Admits::Evictable(POLLING) },
+        admits: if drift.grace.is_some() { Admits::Any } else { Admits::Evictable(DRIFT_POLL_INTERVAL) },
         order: Order::EmptyFirst,
         pace: drift.pace,
-        on_error: OnError { provision: Action::PutBack, ..OnError::retries(POLLING) },
+        on_error: OnError { provision: Action::PutBack, ..OnError::retries(DRIFT_POLL_INTERVAL) },
         ..Stage::of("node pools", Groups::Workers, steps)
     }
 }
 
-pub(super) fn run(values: &Values) -> Run {
+pub(super) fn build_actor(values: &Values) -> Run {
     let scheduled = Amount::up(values.int_or_percent("scheduled_budget"));
     let during = daily_window(values, "schedule", "duration", false).map(|window| (window, scheduled));
-    let drift = Drift {
+    let drift = DriftSettings {
         pace: Pace::Budget { most: Amount::up(values.int_or_percent("budget")), during },
         grace: unless_zero(values, "termination_grace_period"),
         command_timeout: values.span("command_timeout"),
     };
-    let stages = vec![managed_control_plane(), drifted_nodes(&drift)];
-    Run::new(Plan::of(values.span("start"), stages)).honoring(drift.honors())
+    let stages = vec![managed_control_plane(), drift_stage(&drift)];
+    Run::new(Plan::of(values.span("start"), stages)).honoring_annotations(drift.honored_annotations())
 }

@@ -1,16 +1,20 @@
 //! Karpenter expiration: deletes nodes that have reached their maximum age, ignoring NodePool disruption budgets.
 
-use super::annotations::Honors;
+use super::annotations::HonoredAnnotations;
 use super::entry::{StrategyEntry, Target};
-use super::karpenter_drift::{POLLING, termination};
+use super::karpenter_drift::{DRIFT_POLL_INTERVAL, termination_drain};
 use super::machinery::parts::{WATCHES, managed_control_plane, node_ready};
 use super::machinery::*;
 use super::start::START;
 use crate::config::{Entry, Kind, Setting, Values};
 
 /// The `karpenter-expiration` strategy.
-pub static KARPENTER_EXPIRATION: StrategyEntry =
-    StrategyEntry { entry: &ENTRY, build: |values| Box::new(run(values)), target: Target::Needed, hides_etcd: true };
+pub static KARPENTER_EXPIRATION: StrategyEntry = StrategyEntry {
+    entry: &ENTRY,
+    build: |values| Box::new(build_actor(values)),
+    target: Target::Needed,
+    hides_etcd: true,
+};
 
 static ENTRY: Entry = Entry {
     name: "karpenter-expiration",
@@ -23,10 +27,10 @@ static ENTRY: Entry = Entry {
               terminationGracePeriod, a PDB that blocks an eviction keeps the node indefinitely.\n\nrollproof \
               launches one replacement per node.",
     settings: &SETTINGS,
-    sources: &[EXPIRATION, "karpenter pkg/controllers/node/termination"],
+    sources: &[EXPIRATION_SOURCE, "karpenter pkg/controllers/node/termination"],
 };
 
-const EXPIRATION: &str = "karpenter pkg/controllers/nodeclaim/expiration/controller.go";
+const EXPIRATION_SOURCE: &str = "karpenter pkg/controllers/nodeclaim/expiration/controller.go";
 
 static SETTINGS: [Setting; 3] = [
     START,
@@ -47,23 +51,24 @@ static SETTINGS: [Setting; 3] = [
     ),
 ];
 
-pub(super) fn run(values: &Values) -> Run {
+pub(super) fn build_actor(values: &Values) -> Run {
     let launched = Gate::of(Vec::new(), WATCHES);
     let steps = vec![
         Step::Cordon,
         Step::Surge { most: Amount::count(u32::MAX), until: launched },
         Step::Exclude,
         Step::Deregister,
-        termination(unless_zero(values, "termination_grace_period")),
+        termination_drain(unless_zero(values, "termination_grace_period")),
         Step::Transition(Transition::Replace),
         Step::Gate(node_ready(WATCHES)),
     ];
     let pools = Stage {
         together: true,
         skips_gone: true,
-        on_error: OnError::retries(POLLING),
+        on_error: OnError::retries(DRIFT_POLL_INTERVAL),
         ..Stage::of("node pools", Groups::Workers, steps)
     };
     let pools = pools.at_once(Amount::up(values.int_or_percent("of_one_age")));
-    Run::new(Plan::of(values.span("start"), vec![managed_control_plane(), pools])).honoring(Honors::Expiration)
+    Run::new(Plan::of(values.span("start"), vec![managed_control_plane(), pools]))
+        .honoring_annotations(HonoredAnnotations::Expiration)
 }

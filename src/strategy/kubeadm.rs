@@ -1,7 +1,7 @@
 //! A node-by-node kubeadm upgrade, run by an operator who follows the Kubernetes documentation.
 
 use super::entry::{StrategyEntry, Target};
-use super::machinery::parts::{SCRIPT_LOOKS, node_ready, typed_within};
+use super::machinery::parts::{SCRIPT_LOOKS, kubectl_drain_step, node_ready};
 use super::machinery::*;
 use super::shell::{DELETE_EMPTYDIR_DATA, FORCE};
 use super::start::START;
@@ -19,12 +19,12 @@ pub static KUBEADM: StrategyEntry = StrategyEntry {
 };
 
 /// Polling interval while waiting for a static pod. Source: kubeadm `app/constants`, KubernetesAPICallRetryInterval.
-const POD_LOOKS: Span = Span::millis(500);
+const STATIC_POD_POLL: Span = Span::millis(500);
 /// Timeout for an upgraded static pod to become Ready. Source: kubeadm API v1beta4, Timeouts, upgradeManifests.
-const MANIFESTS: Span = Span::mins(5);
+const STATIC_POD_TIMEOUT: Span = Span::mins(5);
 /// Interval and timeout of the health check after the etcd upgrade: ten attempts, 15 s apart. Source: kubeadm
 /// `app/phases/upgrade/staticpods.go`.
-const ETCD_LOOKS: (Span, Span) = (Span::secs(15), Span::secs(135));
+const ETCD_CHECK_TIMING: (Span, Span) = (Span::secs(15), Span::secs(135));
 
 static ENTRY: Entry = Entry {
     name: "kubeadm",
@@ -45,7 +45,7 @@ static ENTRY: Entry = Entry {
     ],
 };
 
-const API: &str = "kubeadm API v1beta4, Timeouts";
+const API_DOC: &str = "kubeadm API v1beta4, Timeouts";
 const DOC: &str = "Kubernetes documentation, \"Upgrading kubeadm clusters\"";
 
 static SETTINGS: [Setting; 10] = [
@@ -55,7 +55,7 @@ static SETTINGS: [Setting; 10] = [
         SPAN,
         "\"5m\"",
         "Maximum time for an upgraded static pod to become Ready (timeouts.upgradeManifests).",
-        API,
+        API_DOC,
     ),
     setting(
         "etcd_upgrade",
@@ -92,7 +92,7 @@ static SETTINGS: [Setting; 10] = [
         SPAN,
         "\"4m\"",
         "Maximum time for a node to become Ready after its kubelet restarts. The upgrade stops if this is exceeded.",
-        API,
+        API_DOC,
     ),
     count(
         "workers_at_once",
@@ -110,53 +110,53 @@ pub(super) fn plan(values: &Values) -> Plan {
         // `phases/upgrade/health.go`.
         Step::Gate(Gate {
             deadline: Some(Span::ZERO),
-            ..Gate::of(vec![Condition::Api, Condition::GroupReady], POD_LOOKS)
+            ..Gate::of(vec![Condition::Api, Condition::GroupReady], STATIC_POD_POLL)
         }),
         Step::Wait(StepPhase::Premarked, values.span("pull_images")),
     ];
     if values.flag("etcd_upgrade") {
-        let etcd = Gate::of(vec![Condition::Etcd], ETCD_LOOKS.0).within(ETCD_LOOKS.1);
-        master.extend([swap(MasterProcess::Etcd, values), Step::Gate(etcd)]);
+        let etcd = Gate::of(vec![Condition::Etcd], ETCD_CHECK_TIMING.0).within(ETCD_CHECK_TIMING.1);
+        master.extend([static_pod_step(MasterProcess::Etcd, values), Step::Gate(etcd)]);
     }
-    master.extend(parts::SERVERS.map(|process| swap(process, values)));
-    master.extend(kubelet(values));
+    master.extend(parts::SERVERS.map(|process| static_pod_step(process, values)));
+    master.extend(kubelet_upgrade_steps(values));
     let workers = u32::try_from(values.count("workers_at_once")).unwrap_or(u32::MAX);
     Plan::of(
         values.span("start"),
         vec![
             Stage { template: false, ..Stage::of("control plane", Groups::Masters, master) },
-            Stage { template: false, ..Stage::of("workers", Groups::Workers, kubelet(values)) }
+            Stage { template: false, ..Stage::of("workers", Groups::Workers, kubelet_upgrade_steps(values)) }
                 .at_once(Amount::count(workers)),
         ],
     )
 }
 
-fn swap(process: MasterProcess, values: &Values) -> Step {
-    swap_within(process, unless_zero(values, "upgrade_manifests"))
+fn static_pod_step(process: MasterProcess, values: &Values) -> Step {
+    static_pod_step_within(process, unless_zero(values, "upgrade_manifests"))
 }
 
 /// Returns the steps that upgrade a control-plane node's static pods one at a time, as `kubeadm upgrade` does by
 /// default.
-pub(super) fn swaps() -> Vec<Step> {
-    MasterProcess::ALL.map(|process| swap_within(process, Some(MANIFESTS))).to_vec()
+pub(super) fn static_pod_steps() -> Vec<Step> {
+    MasterProcess::ALL.map(|process| static_pod_step_within(process, Some(STATIC_POD_TIMEOUT))).to_vec()
 }
 
-fn swap_within(process: MasterProcess, deadline: Option<Span>) -> Step {
+fn static_pod_step_within(process: MasterProcess, deadline: Option<Span>) -> Step {
     Step::Swap(Swap {
         processes: vec![process],
         together: false,
         one_process: false,
-        every: POD_LOOKS,
+        every: STATIC_POD_POLL,
         deadline,
         rollback: true,
     })
 }
 
 /// Returns the steps common to all nodes: cordon, drain, upgrade the kubelet, wait for Ready and uncordon.
-fn kubelet(values: &Values) -> Vec<Step> {
+fn kubelet_upgrade_steps(values: &Values) -> Vec<Step> {
     vec![
         Step::Cordon,
-        typed_within(values),
+        kubectl_drain_step(values),
         Step::Wait(StepPhase::Transition, values.span("install")),
         Step::Transition(Transition::Kubelet),
         Step::Gate(node_ready(SCRIPT_LOOKS).within(values.span("kubelet_health_check"))),

@@ -6,7 +6,9 @@
 use super::actor::{Actor, NotYet, Orders, Wait};
 use super::drain::{Drain, DrainSettings, Drained, GONE_POLL};
 use super::entry::{StrategyEntry, Target};
-use super::shell::{COMMAND_TIME, DELETE_EMPTYDIR_DATA, DRAIN_BY, FORCE, Launch, RETRY_TIME, of_a_script, typed_drain};
+use super::shell::{
+    COMMAND_TIME, CommandStartup, DELETE_EMPTYDIR_DATA, DRAIN_BY, FORCE, RETRY_TIME, delay_if_scripted, typed_drain,
+};
 use super::start::{START, waits_for};
 use super::turn::{OrderNumbers, Turn};
 use crate::base::Span;
@@ -27,7 +29,7 @@ pub static KUBECTL_DRAIN: StrategyEntry = StrategyEntry {
 };
 
 /// Keyword in the `nodes` setting that selects the worker with the most pods.
-const BUSIEST: &str = "busiest";
+const BUSIEST_KEYWORD: &str = "busiest";
 
 static ENTRY: Entry = Entry {
     name: "kubectl-drain",
@@ -82,13 +84,13 @@ struct Drainer {
     nodes: Vec<String>,
     how: DrainSettings,
     numbers: OrderNumbers,
-    stage: Stage,
+    stage: State,
 }
 
 #[derive(Clone, Debug)]
-enum Stage {
+enum State {
     /// The command has not sent its first request yet.
-    Before(Launch),
+    Before(CommandStartup),
     /// Cordoning the first node in `left`; the others follow.
     Cordoning {
         order: u32,
@@ -107,14 +109,14 @@ impl Actor for Drainer {
     fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
         let mut numbers = self.numbers;
         let mut turn = Turn::new(seen, answers, orders, &mut numbers);
-        if let Stage::Before(launch) = &mut self.stage
+        if let State::Before(launch) = &mut self.stage
             && !waits_for(self.start, &mut turn)
-            && launch.is_through(self.command_time, &mut turn)
+            && launch.has_elapsed(self.command_time, &mut turn)
         {
             self.begin(&mut turn);
         }
         while self.advance(&mut turn) {}
-        self.arm(&mut turn);
+        self.register_wakeups(&mut turn);
         let wait = turn.wait;
         self.numbers = numbers;
         wait
@@ -131,8 +133,8 @@ impl Drainer {
         let timeout = Some(values.span("drain_timeout")).filter(|timeout| !timeout.is_zero());
         let ignore_daemonsets = values.flag("ignore_daemonsets");
         let command_time = values.dist("command_time");
-        let each = of_a_script(values.choice("drain_by"), command_time);
-        let retry_time = of_a_script(values.choice("drain_by"), values.dist("retry_time"));
+        let each = delay_if_scripted(values.choice("drain_by"), command_time);
+        let retry_time = delay_if_scripted(values.choice("drain_by"), values.dist("retry_time"));
         Drainer {
             start: values.span("start"),
             command_time,
@@ -146,7 +148,7 @@ impl Drainer {
                 ..typed_drain(values).unwrap_or_default()
             },
             numbers: OrderNumbers::default(),
-            stage: Stage::Before(Launch::default()),
+            stage: State::Before(CommandStartup::default()),
         }
     }
 
@@ -156,7 +158,7 @@ impl Drainer {
         }
         let mut nodes = Vec::new();
         for label in &self.nodes {
-            match named(label, turn.seen) {
+            match resolve_node(label, turn.seen) {
                 Some(node) if nodes.contains(&node) => {}
                 Some(node) => nodes.push(node),
                 None => return self.finish(Err(format!("nodes \"{label}\" not found")), turn),
@@ -170,7 +172,7 @@ impl Drainer {
             Some(node) => {
                 turn.begin(Unit::Node(*node), StepPhase::Cordoned);
                 let order = turn.give(Command::Cordon(*node));
-                self.stage = Stage::Cordoning { order, cordoned, left };
+                self.stage = State::Cordoning { order, cordoned, left };
             }
             None => {
                 cordoned.reverse();
@@ -185,7 +187,7 @@ impl Drainer {
             Some(node) => {
                 turn.end(Unit::Node(*node), StepPhase::Cordoned);
                 turn.begin(Unit::Node(*node), StepPhase::Draining);
-                self.stage = Stage::Draining { drain: Drain::of_cordoned(*node, self.how), nodes };
+                self.stage = State::Draining { drain: Drain::of_cordoned(*node, self.how), nodes };
             }
             None => self.finish(Ok(()), turn),
         }
@@ -194,35 +196,35 @@ impl Drainer {
     /// Advances the state machine by one step. Returns whether it made progress.
     fn advance(&mut self, turn: &mut Turn<'_, '_>) -> bool {
         match &mut self.stage {
-            Stage::Before(_) | Stage::Over => false,
-            Stage::Cordoning { order, cordoned, left } => {
+            State::Before(_) | State::Over => false,
+            State::Cordoning { order, cordoned, left } => {
                 let Some(result) = turn.answer(*order) else { return false };
                 let (mut cordoned, mut left) = (std::mem::take(cordoned), std::mem::take(left));
                 let node = left.remove(0);
                 cordoned.push(node);
                 match result {
                     Ok(()) => self.cordon_next(cordoned, left, turn),
-                    Err(error) => self.cordon_failed(node, error, turn),
+                    Err(error) => self.on_cordon_failed(node, error, turn),
                 }
                 true
             }
-            Stage::Draining { drain, nodes } => {
+            State::Draining { drain, nodes } => {
                 let Some(drained) = drain.step(turn) else { return false };
                 let mut nodes = std::mem::take(nodes);
                 if let Some(node) = nodes.pop() {
-                    self.drained(node, &drained, nodes, turn);
+                    self.on_drained(node, &drained, nodes, turn);
                 }
                 true
             }
         }
     }
 
-    fn cordon_failed(&mut self, node: NodeId, error: ApiError, turn: &mut Turn<'_, '_>) {
+    fn on_cordon_failed(&mut self, node: NodeId, error: ApiError, turn: &mut Turn<'_, '_>) {
         let label = &turn.seen.instance(node).label;
         self.finish(Err(format!("unable to cordon node \"{label}\": {error:?}")), turn);
     }
 
-    fn drained(&mut self, node: NodeId, drained: &Drained, left: Vec<NodeId>, turn: &mut Turn<'_, '_>) {
+    fn on_drained(&mut self, node: NodeId, drained: &Drained, left: Vec<NodeId>, turn: &mut Turn<'_, '_>) {
         turn.end(Unit::Node(node), StepPhase::Draining);
         let label = turn.seen.instance(node).label.clone();
         turn.remark(drained.told(&label));
@@ -233,26 +235,26 @@ impl Drainer {
     }
 
     fn finish(&mut self, result: Result<(), String>, turn: &mut Turn<'_, '_>) {
-        self.stage = Stage::Over;
+        self.stage = State::Over;
         turn.orders.ended = Some(result);
     }
 
-    fn arm(&self, turn: &mut Turn<'_, '_>) {
+    fn register_wakeups(&self, turn: &mut Turn<'_, '_>) {
         match &self.stage {
-            Stage::Draining { drain, .. } => drain.arm(turn),
-            Stage::Cordoning { .. } if turn.seen.api.is_err() => turn.blocked(NotYet::ApiSilent),
-            Stage::Before(launch) => {
-                launch.arm(turn);
+            State::Draining { drain, .. } => drain.arm(turn),
+            State::Cordoning { .. } if turn.seen.api.is_err() => turn.blocked(NotYet::ApiSilent),
+            State::Before(launch) => {
+                launch.register_wakeup(turn);
             }
-            Stage::Cordoning { .. } | Stage::Over => {}
+            State::Cordoning { .. } | State::Over => {}
         }
     }
 }
 
 /// Resolves a node name, or `busiest`, to a running, registered node.
-fn named(label: &str, seen: &Reported<'_>) -> Option<NodeId> {
+fn resolve_node(label: &str, seen: &Reported<'_>) -> Option<NodeId> {
     let mut here = seen.instances().filter(|(node, machine)| machine.running && seen.node(*node).is_some());
-    if label != BUSIEST {
+    if label != BUSIEST_KEYWORD {
         return here.find(|(_, machine)| machine.label == label).map(|(node, _)| node);
     }
     let workers = here.filter(|(_, machine)| machine.pool.is_some());

@@ -2,7 +2,7 @@
 //! MachineDeployments.
 
 use super::entry::{StrategyEntry, Target};
-use super::kubeadm::swaps;
+use super::kubeadm::static_pod_steps;
 use super::machinery::parts::{SCRIPT_LOOKS, WATCHES, evicts, node_ready, surge_and, surge_first};
 use super::machinery::*;
 use super::start::START;
@@ -32,15 +32,15 @@ static ENTRY: Entry = Entry {
     settings: &SETTINGS,
     sources: &[
         "kubermatic/kubeone pkg/tasks/{upgrade_leader,upgrade_follower,machine_deployments}.go, pkg/nodeutils/drain.go",
-        CONTROLLER,
+        CONTROLLER_SOURCE,
     ],
 };
 
-const CONTROLLER: &str = "kubermatic/machine-controller cmd/machine-controller/main.go, -skip-eviction-after";
-const STRATEGY: &str =
+const CONTROLLER_SOURCE: &str = "kubermatic/machine-controller cmd/machine-controller/main.go, -skip-eviction-after";
+const STRATEGY_SOURCE: &str =
     "MachineDeployment strategy.rollingUpdate, which is derived from Cluster API and has the same defaults";
 /// Delay after each control-plane node. Source: kubermatic/kubeone pkg/tasks, timeoutNodeUpgrade.
-const AFTER_MASTER: Span = Span::secs(30);
+const CONTROL_PLANE_NODE_DELAY: Span = Span::secs(30);
 
 static SETTINGS: [Setting; 5] = [
     START,
@@ -56,7 +56,7 @@ static SETTINGS: [Setting; 5] = [
         Kind::IntOrPercent,
         "1",
         "Maximum number of extra Machines in a MachineDeployment during the rollout (maxSurge). Percentages round up.",
-        STRATEGY,
+        STRATEGY_SOURCE,
     ),
     setting(
         "max_unavailable",
@@ -64,26 +64,26 @@ static SETTINGS: [Setting; 5] = [
         "0",
         "Maximum number of Machines in a MachineDeployment that may be unavailable during the rollout \
          (maxUnavailable).",
-        STRATEGY,
+        STRATEGY_SOURCE,
     ),
     setting(
         "skip_eviction_after",
         SPAN,
         "\"2h\"",
         "Maximum time to drain a node before its Machine is deleted with the remaining pods (-skip-eviction-after).",
-        CONTROLLER,
+        CONTROLLER_SOURCE,
     ),
 ];
 
 pub(super) fn plan(values: &Values) -> Plan {
     let mut master =
         vec![Step::Cordon, Step::Drain(evicts()), Step::Wait(StepPhase::Premarked, values.span("install"))];
-    master.extend(swaps());
+    master.extend(static_pod_steps());
     master.extend([
         Step::Transition(Transition::Kubelet),
         Step::Gate(node_ready(SCRIPT_LOOKS)),
         Step::Uncordon,
-        Step::Wait(StepPhase::Soak, AFTER_MASTER),
+        Step::Wait(StepPhase::Soak, CONTROL_PLANE_NODE_DELAY),
     ]);
     let (surge, unavailable) = (values.int_or_percent("max_surge"), values.int_or_percent("max_unavailable"));
     let how = DrainSettings { timeout: Some(values.span("skip_eviction_after")), ..DrainSettings::new() };

@@ -19,9 +19,9 @@ pub static KUBESPRAY: StrategyEntry = StrategyEntry {
 };
 
 /// Polling interval while waiting for a static pod. Source: kubeadm `app/constants`, KubernetesAPICallRetryInterval.
-const POD_LOOKS: Span = Span::millis(500);
+const STATIC_POD_POLL: Span = Span::millis(500);
 /// Timeout for an upgraded static pod to become Ready. Source: kubeadm API v1beta4, Timeouts, upgradeManifests.
-const MANIFESTS: Span = Span::mins(5);
+const STATIC_POD_TIMEOUT: Span = Span::mins(5);
 
 static ENTRY: Entry = Entry {
     name: "kubespray",
@@ -47,7 +47,7 @@ static ENTRY: Entry = Entry {
     ],
 };
 
-const DEFAULTS: &str = "kubespray roles/upgrade/pre-upgrade/defaults/main.yml";
+const DEFAULTS_SOURCE: &str = "kubespray roles/upgrade/pre-upgrade/defaults/main.yml";
 
 static SETTINGS: [Setting; 13] = [
     START,
@@ -64,37 +64,37 @@ static SETTINGS: [Setting; 13] = [
         Kind::Bool,
         "true",
         "Whether nodes are drained before they are upgraded. If false, they are only cordoned.",
-        DEFAULTS,
+        DEFAULTS_SOURCE,
     ),
     setting(
         "drain_grace_period",
         SPAN,
         "\"300s\"",
         "Termination grace period given to evicted pods, overriding their own.",
-        DEFAULTS,
+        DEFAULTS_SOURCE,
     ),
-    setting("drain_timeout", SPAN, "\"360s\"", "Maximum duration of one attempt to drain a node.", DEFAULTS),
-    count("drain_retries", (0, 1000), "3", "attempts", "Number of times a failed drain is retried.", DEFAULTS),
+    setting("drain_timeout", SPAN, "\"360s\"", "Maximum duration of one attempt to drain a node.", DEFAULTS_SOURCE),
+    count("drain_retries", (0, 1000), "3", "attempts", "Number of times a failed drain is retried.", DEFAULTS_SOURCE),
     setting(
         "drain_retry_delay",
         SPAN,
         "\"10s\"",
         "Time to wait between attempts to drain a node (drain_retry_delay_seconds).",
-        DEFAULTS,
+        DEFAULTS_SOURCE,
     ),
     setting(
         "drain_fallback_enabled",
         Kind::Bool,
         "false",
         "Whether pods that remain after the last drain attempt are deleted, bypassing PodDisruptionBudgets.",
-        DEFAULTS,
+        DEFAULTS_SOURCE,
     ),
     setting(
         "upgrade_node_uncordon_after_drain_failure",
         Kind::Bool,
         "true",
         "Whether a node is uncordoned after its last drain attempt fails.",
-        DEFAULTS,
+        DEFAULTS_SOURCE,
     ),
     setting(
         "upgrade_node_fail_if_drain_fails",
@@ -102,14 +102,14 @@ static SETTINGS: [Setting; 13] = [
         "true",
         "Whether the playbook stops when a node cannot be drained. If false, the node is upgraded with its pods \
          still running.",
-        DEFAULTS,
+        DEFAULTS_SOURCE,
     ),
     setting(
         "upgrade_node_pause",
         SPAN,
         "\"0s\"",
         "Time to wait before upgrading each node (upgrade_node_pause_seconds).",
-        DEFAULTS,
+        DEFAULTS_SOURCE,
     ),
     setting(
         "install",
@@ -130,10 +130,10 @@ static SETTINGS: [Setting; 13] = [
 ];
 
 fn plan(values: &Values) -> Plan {
-    let mut master = node(values);
-    master.extend(SERVERS.map(swap));
+    let mut master = node_steps(values);
+    master.extend(SERVERS.map(static_pod_step));
     master.push(Step::Uncordon);
-    let mut worker = node(values);
+    let mut worker = node_steps(values);
     worker.push(Step::Uncordon);
     // Source: ansible lib/ansible/executor/playbook_executor.py, _get_serialized_batches.
     let serial = values.int_or_percent("serial");
@@ -151,10 +151,10 @@ fn plan(values: &Values) -> Plan {
 }
 
 /// Returns the steps common to all nodes: cordon, drain (if enabled), upgrade the kubelet and wait for Ready.
-fn node(values: &Values) -> Vec<Step> {
+fn node_steps(values: &Values) -> Vec<Step> {
     let mut steps = vec![Step::Wait(StepPhase::Premarked, values.span("upgrade_node_pause")), Step::Cordon];
     if values.flag("drain_nodes") {
-        steps.push(Step::Drain(drain(values)));
+        steps.push(Step::Drain(drain_config(values)));
     }
     steps.extend([
         Step::Wait(StepPhase::Transition, values.span("install")),
@@ -164,7 +164,7 @@ fn node(values: &Values) -> Vec<Step> {
     steps
 }
 
-fn drain(values: &Values) -> Drain {
+fn drain_config(values: &Values) -> Drain {
     let (length, pause) = (values.span("drain_timeout"), values.span("drain_retry_delay"));
     let retries = values.count("drain_retries");
     let all = length * (retries + 1) + pause * retries;
@@ -184,13 +184,13 @@ fn drain(values: &Values) -> Drain {
     Drain { how, on_deadline }
 }
 
-fn swap(process: MasterProcess) -> Step {
+fn static_pod_step(process: MasterProcess) -> Step {
     Step::Swap(Swap {
         processes: vec![process],
         together: false,
         one_process: false,
-        every: POD_LOOKS,
-        deadline: Some(MANIFESTS),
+        every: STATIC_POD_POLL,
+        deadline: Some(STATIC_POD_TIMEOUT),
         rollback: true,
     })
 }

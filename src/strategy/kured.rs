@@ -19,7 +19,7 @@ pub static KURED: StrategyEntry = StrategyEntry {
 
 /// Minimum and maximum delay before a restarted agent checks whether it holds the lock. Source: kured
 /// `cmd/kured/main.go`, `rebootAsRequired`: delaytick of a minute.
-const AGENT_LOOKS: (Span, Span) = (Span::secs(30), Span::secs(90));
+const LOCK_CHECK_DELAY: (Span, Span) = (Span::secs(30), Span::secs(90));
 
 static ENTRY: Entry = Entry {
     name: "kured",
@@ -39,8 +39,8 @@ static ENTRY: Entry = Entry {
 };
 
 /// Setting type for a time of day.
-const DAY: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
-const FLAGS: &str = "kured cmd/kured/main.go";
+const TIME_OF_DAY: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
+const FLAGS_SOURCE: &str = "kured cmd/kured/main.go";
 
 static SETTINGS: [Setting; 13] = [
     START,
@@ -49,7 +49,7 @@ static SETTINGS: [Setting; 13] = [
         PERIOD,
         "\"1h\"",
         "Interval at which each kured agent checks whether its node needs a reboot (--period).",
-        FLAGS,
+        FLAGS_SOURCE,
     ),
     count(
         "concurrency",
@@ -57,29 +57,29 @@ static SETTINGS: [Setting; 13] = [
         "1",
         "nodes",
         "Maximum number of nodes that hold the reboot lock at a time (--concurrency).",
-        FLAGS,
+        FLAGS_SOURCE,
     ),
     setting(
         "drain_timeout",
         SPAN,
         "\"0s\"",
         "Maximum time to drain one node (--drain-timeout). 0s waits indefinitely.",
-        FLAGS,
+        FLAGS_SOURCE,
     ),
-    setting("drain_delay", SPAN, "\"0s\"", "Time to wait before draining a node (--drain-delay).", FLAGS),
+    setting("drain_delay", SPAN, "\"0s\"", "Time to wait before draining a node (--drain-delay).", FLAGS_SOURCE),
     setting(
         "reboot_delay",
         SPAN,
         "\"0s\"",
         "Time to wait after draining a node before rebooting it (--reboot-delay).",
-        FLAGS,
+        FLAGS_SOURCE,
     ),
     setting(
         "lock_release_delay",
         SPAN,
         "\"0s\"",
         "Time to wait after a reboot before releasing the reboot lock (--lock-release-delay).",
-        FLAGS,
+        FLAGS_SOURCE,
     ),
     setting(
         "lock_ttl",
@@ -87,22 +87,22 @@ static SETTINGS: [Setting; 13] = [
         "\"0s\"",
         "Time after which the reboot lock expires even if its node has not come back (--lock-ttl). 0s means it never \
          expires.",
-        FLAGS,
+        FLAGS_SOURCE,
     ),
     setting(
         "start_time",
-        DAY,
+        TIME_OF_DAY,
         "\"0s\"",
         "Earliest time of day at which a reboot may start (--start-time). The simulation starts at midnight.",
-        FLAGS,
+        FLAGS_SOURCE,
     ),
     setting(
         "end_time",
-        DAY,
+        TIME_OF_DAY,
         "\"24h\"",
         "Latest time of day at which a reboot may start (--end-time). A value before `start_time` refers to the next \
          day.",
-        FLAGS,
+        FLAGS_SOURCE,
     ),
     setting(
         "skip_wait_for_delete_timeout",
@@ -110,7 +110,7 @@ static SETTINGS: [Setting; 13] = [
         "\"0s\"",
         "Time after a pod's deletion at which the drain stops waiting for it (--skip-wait-for-delete-timeout). 0s \
          waits for every pod.",
-        FLAGS,
+        FLAGS_SOURCE,
     ),
     setting(
         "prefer_no_schedule_taint",
@@ -118,14 +118,14 @@ static SETTINGS: [Setting; 13] = [
         "false",
         "Whether nodes that are waiting for the reboot lock get a PreferNoSchedule taint until they have rebooted \
          (--prefer-no-schedule-taint).",
-        FLAGS,
+        FLAGS_SOURCE,
     ),
     setting(
         "force_reboot",
         Kind::Bool,
         "false",
         "Whether a node is rebooted even if its drain fails (--force-reboot).",
-        FLAGS,
+        FLAGS_SOURCE,
     ),
 ];
 
@@ -142,7 +142,7 @@ fn plan(values: &Values) -> Plan {
         Step::Transition(Transition::Reboot),
         // After the reboot, the node's agent restarts and finds that it still holds the lock.
         Step::Gate(node_ready(WATCHES)),
-        Step::Delay(StepPhase::Gate, AGENT_LOOKS.0, AGENT_LOOKS.1),
+        Step::Delay(StepPhase::Gate, LOCK_CHECK_DELAY.0, LOCK_CHECK_DELAY.1),
         Step::Uncordon,
         Step::Wait(StepPhase::Soak, values.span("lock_release_delay")),
     ];
@@ -167,10 +167,10 @@ fn plan(values: &Values) -> Plan {
         },
         ..Stage::of("nodes", Groups::Everything, steps)
     };
-    Plan { window: Some(window(values)), ..Plan::of(values.span("start"), vec![nodes]) }
+    Plan { window: Some(reboot_window(values)), ..Plan::of(values.span("start"), vec![nodes]) }
 }
 
-fn window(values: &Values) -> Window {
+fn reboot_window(values: &Values) -> Window {
     let (day, opens, closes) = (Span::mins(24 * 60), values.span("start_time"), values.span("end_time"));
     let lasts = if closes > opens { closes - opens } else { day - opens + closes };
     Window { opens, lasts, every: day, finishes: false }

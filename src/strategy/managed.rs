@@ -2,10 +2,10 @@
 //! the workers.
 
 use super::actor::{Actor, Orders, Wait};
+use super::actor_sequence::ActorSequence;
 use super::eks_managed::EKS_MANAGED;
 use super::machinery::parts::{managed_control_plane, reverting_control_plane};
 use super::machinery::{Plan, Run, Stage, Window};
-use super::relay::Relay;
 use crate::base::Span;
 use crate::world::messages::command::Answer;
 use crate::world::messages::reported::Reported;
@@ -28,7 +28,7 @@ impl Provider {
     }
 
     /// The control-plane upgrade, as in the provider's own strategies.
-    fn stage(self) -> Stage {
+    fn control_plane_stage(self) -> Stage {
         match self {
             Provider::Eks => reverting_control_plane(EKS_MANAGED.entry.defaults().span("control_plane_timeout")),
             Provider::Gke | Provider::Aks | Provider::Other => managed_control_plane(),
@@ -38,23 +38,23 @@ impl Provider {
 
 /// An upgrade tool that may touch only the workers.
 #[derive(Clone, Debug)]
-pub(crate) struct OnManagedPlane {
-    relay: Relay,
+pub(crate) struct WorkersOnlyTool {
+    relay: ActorSequence,
     /// The tool, while the provider is still upgrading the control plane.
     waiting: Option<Box<dyn Actor>>,
 }
 
-impl OnManagedPlane {
+impl WorkersOnlyTool {
     /// Runs `tool` and leaves the control plane at its version.
-    pub(crate) fn new(tool: Box<dyn Actor>) -> OnManagedPlane {
-        OnManagedPlane { relay: Relay::new(tool), waiting: None }
+    pub(crate) fn new(tool: Box<dyn Actor>) -> WorkersOnlyTool {
+        WorkersOnlyTool { relay: ActorSequence::new(tool), waiting: None }
     }
 
     /// Runs `tool` after the provider's upgrade of the control plane, which begins at `start` and keeps to the tool's
     /// maintenance window.
-    pub(crate) fn after_upgrade(provider: Provider, start: Span, tool: Box<dyn Actor>) -> OnManagedPlane {
-        let plan = Plan { window: tool.maintenance_window(), ..Plan::of(start, vec![provider.stage()]) };
-        OnManagedPlane { relay: Relay::new(Box::new(Run::new(plan))), waiting: Some(tool) }
+    pub(crate) fn after_upgrade(provider: Provider, start: Span, tool: Box<dyn Actor>) -> WorkersOnlyTool {
+        let plan = Plan { window: tool.maintenance_window(), ..Plan::of(start, vec![provider.control_plane_stage()]) };
+        WorkersOnlyTool { relay: ActorSequence::new(Box::new(Run::new(plan))), waiting: Some(tool) }
     }
 
     fn tool(&self) -> &dyn Actor {
@@ -62,12 +62,12 @@ impl OnManagedPlane {
     }
 }
 
-impl Actor for OnManagedPlane {
+impl Actor for WorkersOnlyTool {
     fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
         if self.waiting.is_some() {
             let wait = self.relay.act(seen, answers, orders);
             let Some(tool) = self.waiting.take_if(|_| matches!(orders.ended, Some(Ok(())))) else { return wait };
-            self.relay.hand_over(tool, orders);
+            self.relay.switch_to(tool, orders);
         }
         self.relay.act(&Reported { workers_only: true, ..*seen }, answers, orders)
     }

@@ -1,7 +1,7 @@
 //! MicroK8s: refreshes the snap on each node, which restarts all Kubernetes components on that node.
 
 use super::entry::{StrategyEntry, Target};
-use super::machinery::parts::{SCRIPT_LOOKS, node_ready, swap_as_one, typed_within};
+use super::machinery::parts::{SCRIPT_LOOKS, kubectl_drain_step, node_ready, swap_as_one};
 use super::machinery::*;
 use super::shell::{DELETE_EMPTYDIR_DATA, FORCE};
 use super::start::START;
@@ -25,10 +25,10 @@ static ENTRY: Entry = Entry {
               datastore as etcd.\n\nNot simulated: automatic refreshes by snapd, which do not drain and can hit all \
               nodes at once.",
     settings: &SETTINGS,
-    sources: &[MANUAL, "canonical/microk8s issue 1022 (automatic snap refreshes)"],
+    sources: &[DOC, "canonical/microk8s issue 1022 (automatic snap refreshes)"],
 };
 
-const MANUAL: &str = "MicroK8s documentation, \"Upgrading a MicroK8s cluster\"";
+const DOC: &str = "MicroK8s documentation, \"Upgrading a MicroK8s cluster\"";
 
 static SETTINGS: [Setting; 5] = [
     START,
@@ -51,7 +51,8 @@ static SETTINGS: [Setting; 5] = [
 ];
 
 fn plan(values: &Values) -> Plan {
-    let begins = || vec![Step::Cordon, typed_within(values), Step::Wait(StepPhase::Premarked, values.span("refresh"))];
+    let begins =
+        || vec![Step::Cordon, kubectl_drain_step(values), Step::Wait(StepPhase::Premarked, values.span("refresh"))];
     let ends = || {
         let ready = Step::Gate(node_ready(SCRIPT_LOOKS));
         vec![Step::Transition(Transition::Kubelet), ready, Step::Uncordon]

@@ -5,12 +5,12 @@
 //! rejects version changes that no strategy may make.
 
 pub mod actor;
+mod actor_sequence;
 pub mod aks;
 pub mod aks_auto_upgrade;
 mod annotations;
 pub mod baselines;
 pub mod beside;
-pub(crate) mod budgets;
 pub mod by_hand;
 pub mod catalog;
 pub mod cluster_api;
@@ -38,16 +38,16 @@ pub mod machinery;
 pub(crate) mod managed;
 pub mod microk8s;
 pub mod none;
-pub(crate) mod objections;
 pub mod openshift_mco;
 pub mod own_plan;
+pub(crate) mod pdb_checks;
 pub(crate) mod per_pool;
 pub mod plan_check;
 pub mod rancher;
 pub(crate) mod rebalancing;
-mod relay;
 pub mod rollout_restart;
 pub mod second_pool;
+pub(crate) mod setting_checks;
 mod shell;
 pub(crate) mod skew;
 pub mod start;
@@ -58,7 +58,7 @@ mod validation;
 mod wait;
 
 #[cfg(test)]
-mod stage;
+mod test_harness;
 
 pub use actor::{Actor, NotYet, Orders, Part, Poll, Wait};
 pub use catalog::CATALOG;

@@ -10,7 +10,7 @@ use crate::world::messages::reported::Reported;
 
 /// The `none` strategy.
 pub static NONE: StrategyEntry =
-    StrategyEntry { entry: &ENTRY, build: |_| Box::new(Watcher), target: Target::Ignored, hides_etcd: false };
+    StrategyEntry { entry: &ENTRY, build: |_| Box::new(IdleActor), target: Target::Ignored, hides_etcd: false };
 
 static ENTRY: Entry = Entry {
     name: "none",
@@ -27,9 +27,9 @@ static ENTRY: Entry = Entry {
 };
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Watcher;
+struct IdleActor;
 
-impl Actor for Watcher {
+impl Actor for IdleActor {
     fn act(&mut self, seen: &Reported<'_>, _: &[Answer], orders: &mut Orders) -> Wait {
         // The run continues for `tail` after the strategy ends, so finish that long before the time limit.
         let end = Time::ZERO + seen.spec.horizon.saturating_sub(seen.spec.tail);
@@ -50,13 +50,13 @@ impl Actor for Watcher {
 mod tests {
     use super::*;
     use crate::base::Span;
-    use crate::strategy::stage::{Stage, secs, spec};
+    use crate::strategy::test_harness::{Harness, secs, spec};
 
     #[test]
-    fn it_gives_no_order_and_ends_one_tail_before_the_horizon() {
+    fn issues_no_commands_and_ends_one_tail_period_before_the_time_limit() {
         let mut spec = spec(1, 1);
         (spec.horizon, spec.tail) = (Span::secs(100), Span::secs(30));
-        let mut stage = Stage::new(spec, Box::new(Watcher));
+        let mut stage = Harness::new(spec, Box::new(IdleActor));
         stage.run_until(secs(1_000));
         assert_eq!(stage.ended, Some((secs(70), Ok(()))));
         assert_eq!(stage.transcript().lines().count(), 1, "{}", stage.transcript());

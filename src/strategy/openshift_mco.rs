@@ -19,12 +19,12 @@ pub static OPENSHIFT_MCO: StrategyEntry = StrategyEntry {
 };
 
 /// The drain controller's retry schedule. Source: machine-config-operator pkg/controller/drain/drain_controller.go.
-const ATTEMPTS: Attempts =
+const DRAIN_ATTEMPTS: Attempts =
     Attempts { length: Span::secs(90), pause: Span::mins(1), slow_after: Span::mins(10), slow_pause: Span::mins(5) };
 
 /// Time from the start of a drain until an alert fires. Source: machine-config-operator
 /// pkg/controller/drain/drain_controller.go, drainTimeoutDuration.
-const ALERT: Span = Span::mins(60);
+const DRAIN_ALERT_AFTER: Span = Span::mins(60);
 
 static ENTRY: Entry = Entry {
     name: "openshift-mco",
@@ -89,7 +89,7 @@ pub(super) fn plan(values: &Values) -> Plan {
         let steps = vec![Step::Gate(whole.clone()), Step::Swap(swap), Step::Gate(whole)];
         Stage { template: false, ..Stage::of(process.name(), Groups::Masters, steps) }
     };
-    let how = DrainSettings { attempts: Some(ATTEMPTS), alert: Some(ALERT), ..DrainSettings::new() };
+    let how = DrainSettings { attempts: Some(DRAIN_ATTEMPTS), alert: Some(DRAIN_ALERT_AFTER), ..DrainSettings::new() };
     let restart = if values.flag("reboot") { Transition::Upgrade } else { Transition::Kubelet };
     let steps = vec![
         Step::Taint,

@@ -124,25 +124,31 @@ static SETTINGS: [Setting; 5] = [
         SPAN,
         "\"0s\"",
         "Time from the start of the simulation until the maintenance window first opens.",
-        OURS,
+        OWN_CHOICE,
     ),
     setting(
         "window_duration",
         SPAN,
         "\"0s\"",
         "Length of the maintenance window. 0s allows upgrades at any time.",
-        OURS,
+        OWN_CHOICE,
     ),
-    setting("window_every", PERIOD, "\"24h\"", "Interval between the starts of consecutive maintenance windows.", OURS),
+    setting(
+        "window_every",
+        PERIOD,
+        "\"24h\"",
+        "Interval between the starts of consecutive maintenance windows.",
+        OWN_CHOICE,
+    ),
     setting(
         "window_finishes",
         Kind::Bool,
         "false",
         "Whether a node group that is being upgraded is finished after the maintenance window closes. If false, its \
          remaining nodes wait for the next window.",
-        OURS,
+        OWN_CHOICE,
     ),
 ];
 
-const OURS: &str = "rollproof's choice: this maintenance window default is only a placeholder, so set the value that \
-                    your cluster uses";
+const OWN_CHOICE: &str = "rollproof's choice: this maintenance window default is only a placeholder, so set the value \
+                    that your cluster uses";

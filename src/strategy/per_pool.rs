@@ -3,7 +3,7 @@
 //! The cluster's strategy always upgrades the control plane. In a strategy that is a [`Run`], a pool replaces the last
 //! stage with that of its own tool. kOps has its own state machine, so its pools can differ only in their settings.
 
-use super::kops::{self, Era};
+use super::kops::{self, ReleaseBehavior};
 use super::machinery::Run;
 use super::{
     Actor, StrategyEntry, aks, aks_auto_upgrade, cluster_api, eks_auto, eks_managed, eksctl, gardener_mcm,
@@ -18,13 +18,13 @@ pub(crate) struct PoolTool {
     pub(crate) strategy: &'static StrategyEntry,
     /// The settings that may differ between pools. The others apply to the whole cluster.
     pub(crate) keys: &'static [&'static str],
-    family: Family,
-    engine: Engine,
+    family: ToolFamily,
+    engine: ToolImplementation,
 }
 
 /// A family of upgrade tools. Tools in the same family can upgrade different node pools of one cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Family {
+enum ToolFamily {
     Eks,
     Gke,
     Aks,
@@ -35,14 +35,14 @@ enum Family {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Engine {
+enum ToolImplementation {
     Stages(fn(&Values) -> Run),
-    Kops(Era),
+    Kops(ReleaseBehavior),
 }
 
-const KOPS: &[&str] = &["max_surge", "max_unavailable", "drain_and_terminate"];
-const EKS: &[&str] = &["max_unavailable", "force", "eviction_limit", "post_drain_wait", "node_timeout"];
-const AKS: &[&str] = &[
+const KOPS_POOL_KEYS: &[&str] = &["max_surge", "max_unavailable", "drain_and_terminate"];
+const EKS_POOL_KEYS: &[&str] = &["max_unavailable", "force", "eviction_limit", "post_drain_wait", "node_timeout"];
+const AKS_POOL_KEYS: &[&str] = &[
     "max_surge",
     "max_unavailable",
     "drain_timeout",
@@ -52,82 +52,122 @@ const AKS: &[&str] = &[
     "node_timeout",
 ];
 
-const fn staged(
+const fn plan_based_tool(
     strategy: &'static StrategyEntry,
-    family: Family,
+    family: ToolFamily,
     run: fn(&Values) -> Run,
     keys: &'static [&'static str],
 ) -> PoolTool {
-    PoolTool { strategy, keys, family, engine: Engine::Stages(run) }
+    PoolTool { strategy, keys, family, engine: ToolImplementation::Stages(run) }
 }
 
-const fn kops_of(strategy: &'static StrategyEntry, era: Era) -> PoolTool {
-    PoolTool { strategy, keys: KOPS, family: Family::Alone, engine: Engine::Kops(era) }
+const fn kops_tool(strategy: &'static StrategyEntry, era: ReleaseBehavior) -> PoolTool {
+    PoolTool { strategy, keys: KOPS_POOL_KEYS, family: ToolFamily::Alone, engine: ToolImplementation::Kops(era) }
 }
 
 /// Every strategy that a `[[node_pool]]` can configure.
 pub(crate) static POOL_TOOLS: &[PoolTool] = &[
-    kops_of(&kops::KOPS, Era::NOW),
-    kops_of(&kops::KOPS_1_30, Era::OF_1_30),
-    kops_of(&kops::KOPS_1_15, Era::OF_1_15),
-    kops_of(&kops::KOPS_2018, Era::OF_2018),
-    staged(&eks_managed::EKS_MANAGED, Family::Eks, |it| Run::new(eks_managed::plan(it, true)), EKS),
-    staged(&eks_managed::EKS_MANAGED_MINIMAL, Family::Eks, |it| Run::new(eks_managed::plan(it, false)), EKS),
-    staged(&eks_auto::EKS_AUTO, Family::Eks, eks_auto::run, &["budget", "termination_grace_period", "command_timeout"]),
-    staged(
+    kops_tool(&kops::KOPS, ReleaseBehavior::CURRENT),
+    kops_tool(&kops::KOPS_1_30, ReleaseBehavior::V1_30),
+    kops_tool(&kops::KOPS_1_15, ReleaseBehavior::V1_15),
+    kops_tool(&kops::KOPS_2018, ReleaseBehavior::V1_9),
+    plan_based_tool(
+        &eks_managed::EKS_MANAGED,
+        ToolFamily::Eks,
+        |it| Run::new(eks_managed::plan(it, true)),
+        EKS_POOL_KEYS,
+    ),
+    plan_based_tool(
+        &eks_managed::EKS_MANAGED_MINIMAL,
+        ToolFamily::Eks,
+        |it| Run::new(eks_managed::plan(it, false)),
+        EKS_POOL_KEYS,
+    ),
+    plan_based_tool(
+        &eks_auto::EKS_AUTO,
+        ToolFamily::Eks,
+        eks_auto::build_actor,
+        &["budget", "termination_grace_period", "command_timeout"],
+    ),
+    plan_based_tool(
         &eksctl::EKSCTL,
-        Family::Eks,
-        eksctl::run,
+        ToolFamily::Eks,
+        eksctl::build_actor,
         &["parallel", "drain_timeout", "max_grace_period", "disable_eviction"],
     ),
-    staged(
+    plan_based_tool(
         &gke_surge::GKE_SURGE,
-        Family::Gke,
+        ToolFamily::Gke,
         |it| Run::new(gke_surge::plan(it)),
         &["max_surge", "max_unavailable", "drain_limit", "node_timeout"],
     ),
-    staged(
+    plan_based_tool(
         &gke_blue_green::GKE_BLUE_GREEN,
-        Family::Gke,
+        ToolFamily::Gke,
         |it| Run::new(gke_blue_green::plan(it)),
         &["batch", "batch_soak_duration", "node_pool_soak_duration", "drain_limit", "node_timeout"],
     ),
-    staged(&gke_autopilot::GKE_AUTOPILOT, Family::Gke, gke_autopilot::run, &["nodes_at_once", "spot", "drain_limit"]),
-    staged(&aks::AKS_ROLLING, Family::Aks, |it| Run::new(aks::rolling(it)), AKS),
-    staged(
+    plan_based_tool(
+        &gke_autopilot::GKE_AUTOPILOT,
+        ToolFamily::Gke,
+        gke_autopilot::build_actor,
+        &["nodes_at_once", "spot", "drain_limit"],
+    ),
+    plan_based_tool(&aks::AKS_ROLLING, ToolFamily::Aks, |it| Run::new(aks::rolling_plan(it)), AKS_POOL_KEYS),
+    plan_based_tool(
         &aks::AKS_BLUE_GREEN,
-        Family::Aks,
-        |it| Run::new(aks::second_pool(it)),
+        ToolFamily::Aks,
+        |it| Run::new(aks::blue_green_plan(it)),
         &["drain_batch_size", "drain_timeout", "batch_soak_duration", "final_soak_duration"],
     ),
-    staged(&aks_auto_upgrade::AKS_AUTO_UPGRADE, Family::Alone, |it| Run::new(aks_auto_upgrade::plan(it)), AKS),
-    staged(
+    plan_based_tool(
+        &aks_auto_upgrade::AKS_AUTO_UPGRADE,
+        ToolFamily::Alone,
+        |it| Run::new(aks_auto_upgrade::plan(it)),
+        AKS_POOL_KEYS,
+    ),
+    plan_based_tool(
         &karpenter_drift::KARPENTER_DRIFT,
-        Family::Karpenter,
-        karpenter_drift::run,
+        ToolFamily::Karpenter,
+        karpenter_drift::build_actor,
         &["budget", "scheduled_budget", "schedule", "duration", "termination_grace_period", "command_timeout"],
     ),
-    staged(
+    plan_based_tool(
         &karpenter_expiration::KARPENTER_EXPIRATION,
-        Family::Karpenter,
-        karpenter_expiration::run,
+        ToolFamily::Karpenter,
+        karpenter_expiration::build_actor,
         &["of_one_age", "termination_grace_period"],
     ),
-    staged(
+    plan_based_tool(
         &cluster_api::CLUSTER_API,
-        Family::Alone,
+        ToolFamily::Alone,
         |it| Run::new(cluster_api::plan(it)),
         &["max_surge", "max_unavailable", "min_ready_seconds", "node_drain_timeout"],
     ),
-    staged(
+    plan_based_tool(
         &gardener_mcm::GARDENER_MCM,
-        Family::Alone,
+        ToolFamily::Alone,
         |it| Run::new(gardener_mcm::plan(it)),
         &["max_surge", "max_unavailable", "machine_creation_timeout", "machine_drain_timeout", "max_evict_retries"],
     ),
-    staged(&kubeadm::KUBEADM, Family::Alone, |it| Run::new(kubeadm::plan(it)), &["workers_at_once", "drain_timeout"]),
-    staged(&kubeone::KUBEONE, Family::Alone, |it| Run::new(kubeone::plan(it)), &["max_surge", "max_unavailable"]),
-    staged(&openshift_mco::OPENSHIFT_MCO, Family::Alone, |it| Run::new(openshift_mco::plan(it)), &["max_unavailable"]),
+    plan_based_tool(
+        &kubeadm::KUBEADM,
+        ToolFamily::Alone,
+        |it| Run::new(kubeadm::plan(it)),
+        &["workers_at_once", "drain_timeout"],
+    ),
+    plan_based_tool(
+        &kubeone::KUBEONE,
+        ToolFamily::Alone,
+        |it| Run::new(kubeone::plan(it)),
+        &["max_surge", "max_unavailable"],
+    ),
+    plan_based_tool(
+        &openshift_mco::OPENSHIFT_MCO,
+        ToolFamily::Alone,
+        |it| Run::new(openshift_mco::plan(it)),
+        &["max_unavailable"],
+    ),
 ];
 
 /// A node pool's upgrade tool, with a value for each of the tool's settings.
@@ -151,19 +191,21 @@ impl PoolTool {
     /// Whether `other` can upgrade a node pool of a cluster that has this strategy.
     pub(crate) fn accepts(&self, other: &PoolTool) -> bool {
         let is_related =
-            other.family == Family::Karpenter || other.family == self.family && self.family != Family::Alone;
-        self.name() == other.name() || is_related && matches!(self.engine, Engine::Stages(_))
+            other.family == ToolFamily::Karpenter || other.family == self.family && self.family != ToolFamily::Alone;
+        self.name() == other.name() || is_related && matches!(self.engine, ToolImplementation::Stages(_))
     }
 
     /// Builds this strategy's actor with per-pool overrides. The strategy must [accept](PoolTool::accepts) the tool of
     /// each of `pools`.
-    pub(crate) fn actor(&self, values: &Values, pools: &[PoolStrategy]) -> Box<dyn Actor> {
+    pub(crate) fn build_actor(&self, values: &Values, pools: &[PoolStrategy]) -> Box<dyn Actor> {
         match self.engine {
-            Engine::Kops(era) => kops::with_pools(values, era, pools.iter().map(|own| (own.pool, &own.values))),
-            Engine::Stages(build) => {
+            ToolImplementation::Kops(era) => {
+                kops::build_with_pool_overrides(values, era, pools.iter().map(|own| (own.pool, &own.values)))
+            }
+            ToolImplementation::Stages(build) => {
                 let add = |run: Run, own: &PoolStrategy| match own.tool.engine {
-                    Engine::Stages(build) => run.with_pool(own.pool, &build(&own.values)),
-                    Engine::Kops(_) => run,
+                    ToolImplementation::Stages(build) => run.with_pool_override(own.pool, &build(&own.values)),
+                    ToolImplementation::Kops(_) => run,
                 };
                 Box::new(pools.iter().fold(build(values), add))
             }
@@ -188,7 +230,10 @@ mod tests {
                 assert!(entry.settings.iter().any(|setting| setting.key == *key), "{}: {key}", entry.name);
             }
             let values = entry.defaults();
-            assert_eq!(format!("{:?}", tool.actor(&values, &[])), format!("{:?}", (tool.strategy.build)(&values)));
+            assert_eq!(
+                format!("{:?}", tool.build_actor(&values, &[])),
+                format!("{:?}", (tool.strategy.build)(&values))
+            );
         }
     }
 

@@ -83,28 +83,28 @@ pub fn plan_check(from: Version, to: Version) -> Result<(), Refusal> {
 mod tests {
     use super::*;
 
-    fn check(from: &str, to: &str) -> Result<(), Refusal> {
+    fn check_upgrade(from: &str, to: &str) -> Result<(), Refusal> {
         plan_check(from.parse().expect("a version"), to.parse().expect("a version"))
     }
 
     #[test]
-    fn one_minor_a_patch_or_nothing_may_be_walked() {
-        assert_eq!(check("1.14.10", "1.15.7"), Ok(()));
-        assert_eq!(check("1.15.7", "1.15.10"), Ok(()));
-        assert_eq!(check("1.15.7", "1.15.7"), Ok(()));
+    fn upgrading_by_one_minor_version_a_patch_or_nothing_is_allowed() {
+        assert_eq!(check_upgrade("1.14.10", "1.15.7"), Ok(()));
+        assert_eq!(check_upgrade("1.15.7", "1.15.10"), Ok(()));
+        assert_eq!(check_upgrade("1.15.7", "1.15.7"), Ok(()));
     }
 
     #[test]
-    fn a_skipped_minor_is_refused_with_the_rule_and_the_next_hop() {
-        let refusal = check("1.14.10", "1.16.0").expect_err("it skips 1.15");
+    fn skipping_a_minor_version_is_rejected_with_the_rule_and_the_next_version() {
+        let refusal = check_upgrade("1.14.10", "1.16.0").expect_err("it skips 1.15");
         assert!(refusal.to_string().contains("to skip a minor version, even with a single instance"));
         assert!(refusal.help().contains("upgrade to 1.15 first") && refusal.help().contains("except kOps"));
     }
 
     #[test]
-    fn no_control_plane_goes_back() {
-        assert!(matches!(check("1.15.7", "1.14.10"), Err(Refusal::Downgrade { .. })));
-        assert!(matches!(check("1.15.7", "1.15.6"), Err(Refusal::Downgrade { .. })));
-        assert!(matches!(check("1.15.7", "2.0.0"), Err(Refusal::OtherMajor { .. })));
+    fn a_control_plane_downgrade_is_rejected() {
+        assert!(matches!(check_upgrade("1.15.7", "1.14.10"), Err(Refusal::Downgrade { .. })));
+        assert!(matches!(check_upgrade("1.15.7", "1.15.6"), Err(Refusal::Downgrade { .. })));
+        assert!(matches!(check_upgrade("1.15.7", "2.0.0"), Err(Refusal::OtherMajor { .. })));
     }
 }

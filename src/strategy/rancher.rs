@@ -32,13 +32,14 @@ static ENTRY: Entry = Entry {
     sources: &[
         "rancher/rancher pkg/capr/planner/planner.go: fullReconcile, calculateConcurrency",
         "rancher/rancher pkg/capr/planner/drain.go: drain",
-        DRAIN,
+        DRAIN_SOURCE,
     ],
 };
 
-const STRATEGY: &str = "rancher/rancher pkg/apis/rke.cattle.io/v1, ClusterUpgradeStrategy";
-const DASHBOARD: &str = "rancher/dashboard shell/edit/provisioning.cattle.io.cluster/tabs/upgrade/DrainOptions.vue";
-const DRAIN: &str = "rancher/rancher pkg/controllers/capr/machinedrain/machinedrain.go: getHelper";
+const STRATEGY_SOURCE: &str = "rancher/rancher pkg/apis/rke.cattle.io/v1, ClusterUpgradeStrategy";
+const DASHBOARD_SOURCE: &str =
+    "rancher/dashboard shell/edit/provisioning.cattle.io.cluster/tabs/upgrade/DrainOptions.vue";
+const DRAIN_SOURCE: &str = "rancher/rancher pkg/controllers/capr/machinedrain/machinedrain.go: getHelper";
 
 static SETTINGS: [Setting; 9] = [
     START,
@@ -47,7 +48,7 @@ static SETTINGS: [Setting; 9] = [
         Kind::Choice(&["rke2", "k3s"]),
         "\"rke2\"",
         "Kubernetes distribution that the nodes run.",
-        STRATEGY,
+        STRATEGY_SOURCE,
     ),
     setting(
         "worker_concurrency",
@@ -55,21 +56,21 @@ static SETTINGS: [Setting; 9] = [
         "1",
         "Number of worker nodes upgraded at a time (workerConcurrency). Percentages round up. 0 upgrades all workers \
          at once.",
-        STRATEGY,
+        STRATEGY_SOURCE,
     ),
     setting(
         "drain",
         Kind::Bool,
         "false",
         "Whether nodes are cordoned and drained before they are upgraded (drainOptions.enabled).",
-        STRATEGY,
+        STRATEGY_SOURCE,
     ),
     setting(
         "drain_timeout",
         SPAN,
         "\"2m\"",
         "Maximum duration of one attempt to drain a node (drainOptions.timeout). 0s means 10 minutes.",
-        DASHBOARD,
+        DASHBOARD_SOURCE,
     ),
     setting(
         "own_grace",
@@ -78,7 +79,7 @@ static SETTINGS: [Setting; 9] = [
         "Whether drained pods get their own termination grace period (gracePeriod: -1). If false, the grace period \
          is 0, as when the Cluster object omits the field: the drain does not wait for preStop hooks, and up to \
          Kubernetes 1.21 they do not run.",
-        DASHBOARD,
+        DASHBOARD_SOURCE,
     ),
     setting(
         "force",
@@ -86,14 +87,14 @@ static SETTINGS: [Setting; 9] = [
         "false",
         "Whether the drain may remove pods that have no controller (drainOptions.force). If false, a node with such \
          pods cannot be drained.",
-        DASHBOARD,
+        DASHBOARD_SOURCE,
     ),
     setting(
         "delete_emptydir_data",
         Kind::Bool,
         "true",
         "Whether the drain may evict pods that use emptyDir volumes (drainOptions.deleteEmptyDirData).",
-        DASHBOARD,
+        DASHBOARD_SOURCE,
     ),
     setting(
         "install",
@@ -108,7 +109,7 @@ fn plan(values: &Values) -> Plan {
     let back = Gate::of(vec![Condition::NodeReady, Condition::StaticPods], WATCHES);
     let (mut before, mut after) = (Vec::new(), vec![Step::Transition(Transition::Kubelet), Step::Gate(back)]);
     if values.flag("drain") {
-        before.extend([Step::Cordon, Step::Drain(drain(values))]);
+        before.extend([Step::Cordon, Step::Drain(drain_config(values))]);
         after.push(Step::Uncordon);
     }
     before.push(Step::Wait(StepPhase::Transition, values.span("install")));
@@ -126,7 +127,7 @@ fn plan(values: &Values) -> Plan {
     Plan::of(values.span("start"), vec![stage("control plane", Groups::Masters, master), workers])
 }
 
-fn drain(values: &Values) -> Drain {
+fn drain_config(values: &Values) -> Drain {
     let timeout = unless_zero(values, "drain_timeout").unwrap_or(Span::mins(10));
     let how = DrainSettings {
         retry: NO_DELAY,

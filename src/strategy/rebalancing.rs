@@ -17,20 +17,20 @@ use crate::world::messages::fact::{StepPhase, Unit};
 use crate::world::messages::reported::{Reported, Sight};
 
 /// Delay before a drain that failed is started again. Estimate.
-const RETRY: Span = Span::secs(10);
+const DRAIN_RETRY: Span = Span::secs(10);
 
 /// The actor that drains and terminates the nodes that zone rebalancing removes.
 #[derive(Clone, Debug)]
-pub(crate) struct Rebalancing {
+pub(crate) struct ZoneRebalancer {
     /// How long each node pool drains such a node.
     drain_limits: BTreeMap<PoolId, Span>,
-    removals: BTreeMap<NodeId, Removal>,
+    removals: BTreeMap<NodeId, NodeRemoval>,
     numbers: OrderNumbers,
 }
 
 /// The removal of one node.
 #[derive(Clone, Debug)]
-struct Removal {
+struct NodeRemoval {
     /// When the node is terminated even if it still has pods.
     deadline: Time,
     state: State,
@@ -43,15 +43,15 @@ enum State {
     Draining(Drain),
 }
 
-impl Rebalancing {
+impl ZoneRebalancer {
     /// The name that precedes the actor's messages in reports.
     pub(crate) const NAME: &str = "zone rebalancing";
 
-    pub(crate) fn new(drain_limits: BTreeMap<PoolId, Span>) -> Rebalancing {
-        Rebalancing { drain_limits, removals: BTreeMap::new(), numbers: OrderNumbers::default() }
+    pub(crate) fn new(drain_limits: BTreeMap<PoolId, Span>) -> ZoneRebalancer {
+        ZoneRebalancer { drain_limits, removals: BTreeMap::new(), numbers: OrderNumbers::default() }
     }
 
-    fn begin(&mut self, node: NodeId, turn: &mut Turn<'_, '_>) {
+    fn begin_removal(&mut self, node: NodeId, turn: &mut Turn<'_, '_>) {
         let instance = turn.seen.instance(node);
         let limit = instance.pool.and_then(|pool| self.drain_limits.get(&pool)).copied().unwrap_or_default();
         let how = if limit.is_zero() { "terminating it without a drain" } else { "draining it first" };
@@ -60,13 +60,13 @@ impl Rebalancing {
         if !limit.is_zero() {
             turn.give(Command::ExcludeFromBalancers(node));
         }
-        self.removals.insert(node, Removal { deadline: turn.now() + limit, state: State::Due(turn.now()) });
+        self.removals.insert(node, NodeRemoval { deadline: turn.now() + limit, state: State::Due(turn.now()) });
     }
 }
 
-impl Removal {
+impl NodeRemoval {
     /// Advances the drain, and returns whether the node is to be terminated now.
-    fn is_over(&mut self, node: NodeId, turn: &mut Turn<'_, '_>) -> bool {
+    fn advance_drain(&mut self, node: NodeId, turn: &mut Turn<'_, '_>) -> bool {
         let (now, instance) = (turn.now(), turn.seen.instance(node));
         if !instance.running {
             return true;
@@ -85,11 +85,11 @@ impl Removal {
         }
         let State::Draining(drain) = &mut self.state else { return false };
         let Some(drained) = drain.step(turn) else { return false };
-        self.state = State::Due(now + RETRY);
+        self.state = State::Due(now + DRAIN_RETRY);
         drained.errors.is_empty()
     }
 
-    fn arm(&self, turn: &mut Turn<'_, '_>) {
+    fn register_wakeups(&self, turn: &mut Turn<'_, '_>) {
         turn.until(self.deadline);
         match &self.state {
             State::Due(at) => turn.until(*at),
@@ -98,22 +98,22 @@ impl Removal {
     }
 }
 
-impl Actor for Rebalancing {
+impl Actor for ZoneRebalancer {
     fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
         let mut numbers = self.numbers;
         let mut turn = Turn::new(seen, answers, orders, &mut numbers);
         for node in seen.rebalanced {
             if !self.removals.contains_key(node) {
-                self.begin(*node, &mut turn);
+                self.begin_removal(*node, &mut turn);
             }
         }
         self.removals.retain(|node, removal| {
-            let is_over = removal.is_over(*node, &mut turn);
+            let is_over = removal.advance_drain(*node, &mut turn);
             if is_over {
                 turn.give(Command::Retire(*node));
                 turn.end(Unit::Node(*node), StepPhase::Rebalancing);
             } else {
-                removal.arm(&mut turn);
+                removal.register_wakeups(&mut turn);
             }
             !is_over
         });

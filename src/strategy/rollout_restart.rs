@@ -15,7 +15,7 @@ pub struct RolloutRestart {
 }
 
 /// Delay before the operator reruns a failed command.
-const AGAIN: crate::base::Span = crate::base::Span::secs(5);
+const RETRY_DELAY: crate::base::Span = crate::base::Span::secs(5);
 
 impl RolloutRestart {
     /// Creates an actor that restarts `app` at time `at`.
@@ -32,7 +32,7 @@ impl Actor for RolloutRestart {
                     orders.ended = Some(Ok(()));
                     return Wait::for_answers();
                 }
-                Err(_) => (self.at, self.asked) = (seen.now + AGAIN, false),
+                Err(_) => (self.at, self.asked) = (seen.now + RETRY_DELAY, false),
             }
         }
         if self.asked {

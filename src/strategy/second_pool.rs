@@ -1,7 +1,9 @@
 //! Manual worker upgrades, either blue-green or canary, after the control-plane nodes have been replaced one at a time.
 
 use super::entry::{StrategyEntry, Target};
-use super::machinery::parts::{SCRIPT_LOOKS, blue_green, node_ready, replaced_masters, surge_first, typed_within};
+use super::machinery::parts::{
+    SCRIPT_LOOKS, blue_green, kubectl_drain_step, node_ready, replaced_masters, surge_first,
+};
 use super::machinery::*;
 use super::shell::{DELETE_EMPTYDIR_DATA, FORCE};
 use super::start::START;
@@ -10,21 +12,21 @@ use crate::config::{Entry, Kind, Setting, Values};
 
 /// The `blue-green-manual` strategy: moves pods to a complete second node pool.
 pub static BLUE_GREEN_MANUAL: StrategyEntry = StrategyEntry {
-    entry: &MANUAL,
-    build: |values| Box::new(Run::new(manual(values))),
+    entry: &MANUAL_ENTRY,
+    build: |values| Box::new(Run::new(manual_plan(values))),
     target: Target::Needed,
     hides_etcd: false,
 };
 
 /// The `canary-pool` strategy: replaces a few nodes and waits for a soak period before replacing the rest.
 pub static CANARY_POOL: StrategyEntry = StrategyEntry {
-    entry: &CANARY,
-    build: |values| Box::new(Run::new(canary(values))),
+    entry: &CANARY_ENTRY,
+    build: |values| Box::new(Run::new(canary_plan(values))),
     target: Target::Needed,
     hides_etcd: false,
 };
 
-static MANUAL: Entry = Entry {
+static MANUAL_ENTRY: Entry = Entry {
     name: "blue-green-manual",
     about: "Manual blue-green upgrade: creates a second node pool, cordons all old nodes, drains them one at a time, \
             and deletes them after a soak.",
@@ -40,7 +42,7 @@ static MANUAL: Entry = Entry {
     sources: &["Kubernetes documentation, \"Safely Drain a Node\""],
 };
 
-static CANARY: Entry = Entry {
+static CANARY_ENTRY: Entry = Entry {
     name: "canary-pool",
     about: "Canary upgrade: replaces a few nodes of each pool and waits for a soak, then replaces the rest, adding \
             each new node first.",
@@ -52,9 +54,9 @@ static CANARY: Entry = Entry {
     sources: &["the canary-pool strategy is rollproof's own, built from the steps of a surge upgrade"],
 };
 
-const OURS: &str =
+const OWN_CHOICE: &str =
     "rollproof's choice: no tool sets a default for this step of a manual upgrade, so use the value from your runbook";
-const KUBECTL: &str = "kubectl pkg/cmd/drain/drain.go";
+const KUBECTL_SOURCE: &str = "kubectl pkg/cmd/drain/drain.go";
 
 static MANUAL_SETTINGS: [Setting; 8] = [
     START,
@@ -63,7 +65,7 @@ static MANUAL_SETTINGS: [Setting; 8] = [
         SPAN,
         "\"0s\"",
         "Maximum time to drain one node (kubectl drain --timeout). 0s waits indefinitely.",
-        KUBECTL,
+        KUBECTL_SOURCE,
     ),
     FORCE,
     DELETE_EMPTYDIR_DATA,
@@ -72,7 +74,7 @@ static MANUAL_SETTINGS: [Setting; 8] = [
         SPAN,
         "\"1h\"",
         "Time for which the drained old (blue) nodes are kept before they are deleted.",
-        OURS,
+        OWN_CHOICE,
     ),
     setting(
         "apps_timeout",
@@ -80,14 +82,14 @@ static MANUAL_SETTINGS: [Setting; 8] = [
         "\"10m\"",
         "Maximum time for all workloads to become Ready after the last drain. The upgrade rolls back if this is \
          exceeded.",
-        OURS,
+        OWN_CHOICE,
     ),
     setting(
         "rollback_after",
         SPAN,
         "\"0s\"",
         "Simulates an operator rolling back the upgrade this long after the soak starts. 0s disables the rollback.",
-        OURS,
+        OWN_CHOICE,
     ),
     setting(
         "cancel_after",
@@ -95,7 +97,7 @@ static MANUAL_SETTINGS: [Setting; 8] = [
         "\"0s\"",
         "Simulates an operator rolling back the upgrade this long after the first drain starts. 0s disables the \
          rollback.",
-        OURS,
+        OWN_CHOICE,
     ),
 ];
 
@@ -106,45 +108,45 @@ static CANARY_SETTINGS: [Setting; 8] = [
         Kind::IntOrPercent,
         "1",
         "Number of nodes in each node pool that are replaced first, as the canary. Percentages round up.",
-        OURS,
+        OWN_CHOICE,
     ),
-    setting("soak", SPAN, "\"30m\"", "Time for which the canary nodes run before the upgrade continues.", OURS),
+    setting("soak", SPAN, "\"30m\"", "Time for which the canary nodes run before the upgrade continues.", OWN_CHOICE),
     setting(
         "apps_timeout",
         SPAN,
         "\"10m\"",
         "Maximum time for all workloads to become Ready, checked before and after the canary soak. The upgrade rolls \
          back if this is exceeded.",
-        OURS,
+        OWN_CHOICE,
     ),
     setting(
         "max_surge",
         Kind::IntOrPercent,
         "1",
         "Maximum number of extra nodes in a node pool while the non-canary nodes are replaced.",
-        OURS,
+        OWN_CHOICE,
     ),
     setting(
         "drain_timeout",
         SPAN,
         "\"15m\"",
         "Maximum time to drain one node (kubectl drain --timeout). 0s waits indefinitely.",
-        OURS,
+        OWN_CHOICE,
     ),
     FORCE,
     DELETE_EMPTYDIR_DATA,
 ];
 
-fn apps_ready(values: &Values) -> Finish {
+fn workloads_ready_check(values: &Values) -> Finish {
     Finish::Gate(Gate::of(vec![Condition::Apps], SCRIPT_LOOKS).within(values.span("apps_timeout")))
 }
 
-fn manual(values: &Values) -> Plan {
+fn manual_plan(values: &Values) -> Plan {
     let ready = Gate::of(vec![Condition::ExtrasReady], SCRIPT_LOOKS).provisions();
-    let drain = typed_within(values);
+    let drain = kubectl_drain_step(values);
     let soak = Finish::Soak { span: values.span("soak"), rollback_after: unless_zero(values, "rollback_after") };
     let pools = Stage {
-        finish: vec![apps_ready(values), soak, Finish::RetireOld],
+        finish: vec![workloads_ready_check(values), soak, Finish::RetireOld],
         rollback: Rollback { after: unless_zero(values, "cancel_after"), drain: parts::evicts() },
         on_error: OnError { gate: Action::RollBack, drain: Action::RollBack, ..OnError::all(Action::StopRun) },
         ..blue_green("pools", IntOrPercent::Percent(100), ready, vec![drain])
@@ -152,14 +154,14 @@ fn manual(values: &Values) -> Plan {
     Plan::of(values.span("start"), vec![replaced_masters(Amount::count(1)), pools])
 }
 
-fn canary(values: &Values) -> Plan {
+fn canary_plan(values: &Values) -> Plan {
     let first = values.int_or_percent("canary");
     let ready = Gate::of(vec![Condition::ExtrasReady], SCRIPT_LOOKS).provisions();
-    let drain = typed_within(values);
+    let drain = kubectl_drain_step(values);
     let soak = Finish::Soak { span: values.span("soak"), rollback_after: None };
     let canary = Stage {
         select: Select::First(Amount::up(first)),
-        finish: vec![apps_ready(values), soak, apps_ready(values), Finish::RetireOld],
+        finish: vec![workloads_ready_check(values), soak, workloads_ready_check(values), Finish::RetireOld],
         on_error: OnError { gate: Action::RollBack, drain: Action::RollBack, ..OnError::all(Action::StopRun) },
         ..blue_green("canary", first, ready, vec![drain.clone()])
     };

@@ -76,18 +76,18 @@ pub fn typed_drain(values: &Values) -> Option<DrainSettings> {
 }
 
 /// Returns `time` if a script performs the drain (`drain_by = "requests"`), and zero for `kubectl drain`.
-pub(super) fn of_a_script(drain_by: &str, time: Dist) -> Dist {
+pub(super) fn delay_if_scripted(drain_by: &str, time: Dist) -> Dist {
     if drain_by == "requests" { time } else { Dist::Fixed(Span::ZERO) }
 }
 
 /// The startup delay of a shell command. Holds the time of its first request while the command is starting.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Launch(Option<Time>);
+pub(super) struct CommandStartup(Option<Time>);
 
-impl Launch {
+impl CommandStartup {
     /// Whether the command's startup delay has passed. The first call starts the delay; after returning true, the next
     /// call starts a new one.
-    pub(super) fn is_through(&mut self, time: Dist, turn: &mut Turn<'_, '_>) -> bool {
+    pub(super) fn has_elapsed(&mut self, time: Dist, turn: &mut Turn<'_, '_>) -> bool {
         let now = turn.now();
         let at = *self.0.get_or_insert_with(|| now + turn.command_time(time));
         let through = now >= at;
@@ -98,7 +98,7 @@ impl Launch {
     }
 
     /// Registers a wake-up for the end of the startup delay. Returns whether a command is starting.
-    pub(super) fn arm(self, turn: &mut Turn<'_, '_>) -> bool {
+    pub(super) fn register_wakeup(self, turn: &mut Turn<'_, '_>) -> bool {
         if let Some(at) = self.0 {
             turn.until(at);
             turn.blocked(NotYet::Pause);

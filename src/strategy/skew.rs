@@ -5,10 +5,10 @@ use crate::base::Version;
 use crate::world::behaviour::Behaviour;
 
 /// GKE's limit, in minor versions. Source: GKE documentation, "GKE versioning and support".
-const GKE_MINORS: u16 = 2;
+const GKE_MAX_MINOR_SKEW: u16 = 2;
 /// kubeadm allows one minor version before this one. Source: Kubernetes documentation for 1.28 and 1.29, "Creating a
 /// cluster with kubeadm", "kubeadm's skew against the kubelet".
-const KUBEADM_RELAXED_IN: u16 = 29;
+const KUBEADM_SKEW_RELAXED_IN: u16 = 29;
 
 /// The version skew policy that applies to an upgrade.
 ///
@@ -45,11 +45,11 @@ impl SkewPolicy {
     }
 
     /// The number of minor versions by which `kubelet` may be older than the API server at version `server`.
-    pub(crate) fn limit(self, kubelet: Version, server: Version) -> u16 {
+    pub(crate) fn max_minor_skew(self, kubelet: Version, server: Version) -> u16 {
         let upstream = Behaviour::of(kubelet).kubelet_skew;
         match self {
-            SkewPolicy::Gke => upstream.min(GKE_MINORS),
-            SkewPolicy::Kubeadm if server.minor < KUBEADM_RELAXED_IN => 1,
+            SkewPolicy::Gke => upstream.min(GKE_MAX_MINOR_SKEW),
+            SkewPolicy::Kubeadm if server.minor < KUBEADM_SKEW_RELAXED_IN => 1,
             SkewPolicy::Kubernetes | SkewPolicy::Kubeadm => upstream,
             // Even OpenShift releases, which have an odd Kubernetes minor version, allow two; the others allow one.
             // Source: openshift/cluster-kube-apiserver-operator, minSupportedKubeletSkewForOpenShiftVersion.
@@ -59,6 +59,6 @@ impl SkewPolicy {
 
     /// Whether `kubelet` may keep running when the API server is at version `server`.
     pub(crate) fn allows(self, kubelet: Version, server: Version) -> bool {
-        server.minor.saturating_sub(kubelet.minor) <= self.limit(kubelet, server)
+        server.minor.saturating_sub(kubelet.minor) <= self.max_minor_skew(kubelet, server)
     }
 }

@@ -20,7 +20,7 @@ pub static SYSTEM_UPGRADE_CONTROLLER: StrategyEntry = StrategyEntry {
 
 /// Retry schedule of a Job's failed pods, whose backoff doubles from 10 s to 6 min. Estimate: 10 s at first, and 6 min
 /// once 5 min have passed. Source: kubernetes pkg/controller/job/job_controller.go, DefaultJobPodFailureBackOff.
-const JOB_PODS: Attempts =
+const JOB_BACKOFF: Attempts =
     Attempts { length: Span::ZERO, pause: Span::secs(10), slow_after: Span::mins(5), slow_pause: Span::mins(6) };
 
 static ENTRY: Entry = Entry {
@@ -45,9 +45,9 @@ static ENTRY: Entry = Entry {
     ],
 };
 
-const EXAMPLE: &str = "rancher/system-upgrade-controller examples/k3s-upgrade.yaml";
-const WINDOW: &str = "rancher/system-upgrade-controller pkg/apis/upgrade.cattle.io/v1/types.go, TimeWindowSpec";
-const MANIFEST: &str = "rancher/system-upgrade-controller manifests/system-upgrade-controller.yaml";
+const EXAMPLE_SOURCE: &str = "rancher/system-upgrade-controller examples/k3s-upgrade.yaml";
+const WINDOW_SOURCE: &str = "rancher/system-upgrade-controller pkg/apis/upgrade.cattle.io/v1/types.go, TimeWindowSpec";
+const MANIFEST_SOURCE: &str = "rancher/system-upgrade-controller manifests/system-upgrade-controller.yaml";
 
 static SETTINGS: [Setting; 13] = [
     START,
@@ -57,7 +57,7 @@ static SETTINGS: [Setting; 13] = [
         "1",
         "nodes",
         "Number of K3s server nodes upgraded at a time (concurrency of the server Plan).",
-        EXAMPLE,
+        EXAMPLE_SOURCE,
     ),
     count(
         "agent_concurrency",
@@ -65,14 +65,14 @@ static SETTINGS: [Setting; 13] = [
         "2",
         "nodes",
         "Number of K3s agent nodes upgraded at a time (concurrency of the agent Plan).",
-        EXAMPLE,
+        EXAMPLE_SOURCE,
     ),
     setting(
         "drain",
         Kind::Bool,
         "true",
         "Whether K3s agent nodes are drained before they are upgraded. If false, they are only cordoned.",
-        EXAMPLE,
+        EXAMPLE_SOURCE,
     ),
     setting(
         "drain_timeout",
@@ -95,7 +95,7 @@ static SETTINGS: [Setting; 13] = [
         "\"60s\"",
         "Time after a pod's deletion at which the drain stops waiting for it (drain.skipWaitForDeleteTimeout). 0s \
          waits for every pod.",
-        EXAMPLE,
+        EXAMPLE_SOURCE,
     ),
     setting(
         "job_active_deadline",
@@ -103,10 +103,10 @@ static SETTINGS: [Setting; 13] = [
         "\"15m\"",
         "Maximum duration of a node's upgrade Job, regardless of its backoff limit (activeDeadlineSeconds). 0s means \
          no deadline.",
-        MANIFEST,
+        MANIFEST_SOURCE,
     ),
-    window_opens("window_start", WINDOW),
-    window_lasts("window_duration", WINDOW),
+    window_opens("window_start", WINDOW_SOURCE),
+    window_lasts("window_duration", WINDOW_SOURCE),
     setting(
         "install",
         SPAN,
@@ -127,7 +127,7 @@ static SETTINGS: [Setting; 13] = [
         SPAN,
         "\"15m\"",
         "Time after which a finished upgrade Job is deleted (ttlSecondsAfterFinished).",
-        MANIFEST,
+        MANIFEST_SOURCE,
     ),
 ];
 
@@ -142,7 +142,7 @@ fn plan(values: &Values) -> Plan {
     let mut agent = vec![Step::Cordon];
     if values.flag("drain") {
         // A failed drain fails the Job's pod, and the next pod resumes the drain, until the Job's deadline.
-        let attempts = unless_zero(values, "drain_timeout").map(|length| Attempts { length, ..JOB_PODS });
+        let attempts = unless_zero(values, "drain_timeout").map(|length| Attempts { length, ..JOB_BACKOFF });
         let skip_wait = unless_zero(values, "skip_wait_for_delete_timeout");
         let how = DrainSettings {
             timeout: deadline,

@@ -12,29 +12,29 @@ use crate::world::messages::fact::StepPhase;
 
 /// The `talos-k8s` strategy: `talosctl upgrade-k8s`.
 pub static TALOS_K8S: StrategyEntry = StrategyEntry {
-    entry: &K8S,
-    build: |values| Box::new(Run::new(kubernetes(values))),
+    entry: &K8S_ENTRY,
+    build: |values| Box::new(Run::new(kubernetes_upgrade_plan(values))),
     target: Target::Needed,
     hides_etcd: false,
 };
 
 /// The `talos-os` strategy: `talosctl upgrade`.
 pub static TALOS_OS: StrategyEntry = StrategyEntry {
-    entry: &OS,
-    build: |values| Box::new(Run::new(system(values))),
+    entry: &OS_ENTRY,
+    build: |values| Box::new(Run::new(os_upgrade_plan(values))),
     target: Target::Ignored,
     hides_etcd: false,
 };
 
 /// The `talos-os-1.12` strategy: `talosctl upgrade` in Talos 1.12 and earlier.
 pub static TALOS_OS_1_12: StrategyEntry = StrategyEntry {
-    entry: &OS_OF_1_12,
-    build: |values| Box::new(Run::new(system(values))),
+    entry: &OS_1_12_ENTRY,
+    build: |values| Box::new(Run::new(os_upgrade_plan(values))),
     target: Target::Ignored,
     hides_etcd: false,
 };
 
-static K8S: Entry = Entry {
+static K8S_ENTRY: Entry = Entry {
     name: "talos-k8s",
     about: "talosctl upgrade-k8s: upgrades each control-plane component on all nodes in turn, then every kubelet. Does \
             not drain nodes.",
@@ -51,8 +51,8 @@ static K8S: Entry = Entry {
     ],
 };
 
-const UPGRADE_K8S: &str = "siderolabs/talos cmd/talosctl/cmd/talos/upgrade-k8s.go";
-const MANAGED: &str = "siderolabs/talos pkg/cluster/kubernetes/talos_managed.go";
+const UPGRADE_K8S_SOURCE: &str = "siderolabs/talos cmd/talosctl/cmd/talos/upgrade-k8s.go";
+const TALOS_MANAGED_SOURCE: &str = "siderolabs/talos pkg/cluster/kubernetes/talos_managed.go";
 
 static K8S_SETTINGS: [Setting; 5] = [
     START,
@@ -61,16 +61,22 @@ static K8S_SETTINGS: [Setting; 5] = [
         Kind::Bool,
         "true",
         "Whether kubelets are upgraded after the control-plane components (--upgrade-kubelet).",
-        UPGRADE_K8S,
+        UPGRADE_K8S_SOURCE,
     ),
     setting(
         "pre_pull",
         SPAN,
         "\"1m\"",
         "Time taken to pull all images before the upgrade starts. 0s skips the pre-pull.",
-        UPGRADE_K8S,
+        UPGRADE_K8S_SOURCE,
     ),
-    setting("static_pod_wait", SPAN, "\"5m\"", "Maximum time for an upgraded static pod to become Ready.", MANAGED),
+    setting(
+        "static_pod_wait",
+        SPAN,
+        "\"5m\"",
+        "Maximum time for an upgraded static pod to become Ready.",
+        TALOS_MANAGED_SOURCE,
+    ),
     setting(
         "kubelet_wait",
         SPAN,
@@ -80,7 +86,7 @@ static K8S_SETTINGS: [Setting; 5] = [
     ),
 ];
 
-static OS: Entry = Entry {
+static OS_ENTRY: Entry = Entry {
     name: "talos-os",
     about: "talosctl upgrade: installs a new Talos image, then drains and reboots each node in turn. Does not change \
             the Kubernetes version.",
@@ -93,7 +99,7 @@ static OS: Entry = Entry {
     sources: OS_SOURCES,
 };
 
-static OS_OF_1_12: Entry = Entry {
+static OS_1_12_ENTRY: Entry = Entry {
     name: "talos-os-1.12",
     about: "talosctl upgrade up to Talos 1.12: requires healthy etcd, then each node drains itself and reboots even if \
             the drain fails.",
@@ -101,7 +107,7 @@ static OS_OF_1_12: Entry = Entry {
               control-plane node aborts if any etcd member is unhealthy or if etcd has exactly two members. This \
               check does not account for nodes that are upgraded in parallel. Each node drains itself for at most \
               five minutes, with a termination grace period of 60 s, and reboots even if the drain fails.",
-    settings: &OS_OF_1_12_SETTINGS,
+    settings: &OS_1_12_SETTINGS,
     sources: OS_SOURCES,
 };
 
@@ -113,23 +119,29 @@ const OS_SOURCES: &[&str] = &[
     "siderolabs/talos pkg/kubernetes/kubernetes.go",
 ];
 
-const UPGRADE: &str = "siderolabs/talos cmd/talosctl/cmd/talos/upgrade.go";
+const UPGRADE_SOURCE: &str = "siderolabs/talos cmd/talosctl/cmd/talos/upgrade.go";
 
 static OS_SETTINGS: [Setting; 6] = os_settings("false");
-static OS_OF_1_12_SETTINGS: [Setting; 6] = os_settings("true");
+static OS_1_12_SETTINGS: [Setting; 6] = os_settings("true");
 
 const fn os_settings(legacy: &'static str) -> [Setting; 6] {
     [
         START,
-        setting("drain", Kind::Bool, "true", "Whether each node is drained before it reboots (--drain).", UPGRADE),
-        setting("drain_timeout", SPAN, "\"5m\"", "Maximum time to drain one node (--drain-timeout).", UPGRADE),
+        setting(
+            "drain",
+            Kind::Bool,
+            "true",
+            "Whether each node is drained before it reboots (--drain).",
+            UPGRADE_SOURCE,
+        ),
+        setting("drain_timeout", SPAN, "\"5m\"", "Maximum time to drain one node (--drain-timeout).", UPGRADE_SOURCE),
         setting(
             "legacy",
             Kind::Bool,
             legacy,
             "Whether to use the upgrade procedure of Talos 1.12 and earlier (--legacy): every etcd member must be \
              healthy, and a node reboots even if its drain fails.",
-            UPGRADE,
+            UPGRADE_SOURCE,
         ),
         setting(
             "install",
@@ -144,12 +156,12 @@ const fn os_settings(legacy: &'static str) -> [Setting; 6] {
             "1",
             "nodes",
             "Number of nodes passed to one `talosctl upgrade` command, which upgrades them in parallel.",
-            UPGRADE,
+            UPGRADE_SOURCE,
         ),
     ]
 }
 
-fn kubernetes(values: &Values) -> Plan {
+fn kubernetes_upgrade_plan(values: &Values) -> Plan {
     let deadline = unless_zero(values, "static_pod_wait");
     let mut stages: Vec<Stage> = SERVERS
         .map(|process| {
@@ -175,7 +187,7 @@ fn kubernetes(values: &Values) -> Plan {
     Plan::of(values.span("start"), stages)
 }
 
-fn system(values: &Values) -> Plan {
+fn os_upgrade_plan(values: &Values) -> Plan {
     let legacy = values.flag("legacy");
     let timeout = unless_zero(values, "drain_timeout");
     let grace = legacy.then_some(Span::secs(60));

@@ -7,7 +7,7 @@ use crate::world::ids::PodId;
 use crate::world::messages::reported::{Changes, Sight};
 
 /// The clock's resolution, added to `now` to find the first tick strictly after it.
-const INSTANT: Span = Span::nanos(1);
+const CLOCK_RESOLUTION: Span = Span::nanos(1);
 
 /// The schedule of a polling loop. Each scheduled poll time is called a tick.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,7 +54,11 @@ impl Wait {
     /// Returns the earliest tick at or after `from` of any polling loop that `changes` affect.
     pub fn tick(&self, changes: &Changes, from: Time) -> Option<Time> {
         let own = self.polls.iter().filter(|(_, sight)| changes.concern(*sight)).map(|(poll, _)| poll.from(from));
-        let parts = self.parts.iter().filter(|part| part.may_find(changes)).filter_map(|part| part.tick(changes, from));
+        let parts = self
+            .parts
+            .iter()
+            .filter(|part| part.may_be_affected_by(changes))
+            .filter_map(|part| part.tick(changes, from));
         own.chain(parts).min()
     }
 }
@@ -112,7 +116,7 @@ impl Poll {
     }
     /// Returns the first poll time strictly after `now`.
     pub fn after(self, now: Time) -> Time {
-        (now + INSTANT).next_tick(self.phase, self.period)
+        (now + CLOCK_RESOLUTION).next_tick(self.phase, self.period)
     }
     /// Returns the first poll time at or after `at`, or `Time::NEVER` if `at` is `Time::NEVER`.
     pub fn from(self, at: Time) -> Time {
@@ -126,40 +130,40 @@ impl Poll {
 
 /// The wake-up conditions of one subtask of an actor, such as one of many concurrent drains. Clones share the data.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Part(Arc<Held>);
+pub struct Part(Arc<WakeupSet>);
 
 /// A subtask's wake-up conditions and reasons for waiting. Polls are grouped by what they watch, to test quickly
 /// whether a change affects them.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Held {
+pub(super) struct WakeupSet {
     alarm: Option<Time>,
     /// Polls that wait for a particular pod to disappear.
     ends: Vec<(PodId, Poll)>,
     /// Bloom-style filter over the pods in `ends`. It quickly rules out most deleted pods, which belong to other
     /// subtasks.
-    sieve: [u64; SIEVE],
+    sieve: [u64; POD_FILTER_WORDS],
     /// All other polls, without duplicates.
     others: Vec<(Poll, Sight)>,
     blocked: Vec<NotYet>,
 }
 
 /// Size of the pod filter in 64-bit words. One node's pods set about a tenth of its bits.
-const SIEVE: usize = 8;
+const POD_FILTER_WORDS: usize = 8;
 
 /// Returns a pod's word index and bit mask in the pod filter.
-fn sifted(pod: PodId) -> (usize, u64) {
-    ((pod.0 / u64::BITS) as usize % SIEVE, 1 << (pod.0 % u64::BITS))
+fn pod_filter_bit(pod: PodId) -> (usize, u64) {
+    ((pod.0 / u64::BITS) as usize % POD_FILTER_WORDS, 1 << (pod.0 % u64::BITS))
 }
 
-impl Held {
+impl WakeupSet {
     /// Creates an empty set of wake-up conditions with capacity for `pods` pods.
-    pub(super) fn of(pods: usize) -> Held {
-        Held { ends: Vec::with_capacity(pods), blocked: Vec::with_capacity(pods), ..Held::default() }
+    pub(super) fn with_capacity(pods: usize) -> WakeupSet {
+        WakeupSet { ends: Vec::with_capacity(pods), blocked: Vec::with_capacity(pods), ..WakeupSet::default() }
     }
 
     /// Wakes the actor no later than `at`. [`Time::NEVER`] has no effect.
     #[inline]
-    pub(super) fn until(&mut self, at: Time) {
+    pub(super) fn wake_by(&mut self, at: Time) {
         if at < self.alarm.unwrap_or(Time::NEVER) {
             self.alarm = Some(at);
         }
@@ -167,10 +171,10 @@ impl Held {
 
     /// Wakes the actor at the first tick of `poll` after a change to the state that `sight` covers.
     #[inline(always)]
-    pub(super) fn poll(&mut self, poll: Poll, sight: Sight) {
+    pub(super) fn wake_on_change(&mut self, poll: Poll, sight: Sight) {
         match sight {
             Sight::End(pod) => {
-                let (word, bit) = sifted(pod);
+                let (word, bit) = pod_filter_bit(pod);
                 self.sieve[word] |= bit;
                 self.ends.push((pod, poll));
             }
@@ -184,11 +188,11 @@ impl Held {
 
     /// Records a reason for waiting.
     #[inline(always)]
-    pub(super) fn blocked(&mut self, reason: NotYet) {
+    pub(super) fn add_wait_reason(&mut self, reason: NotYet) {
         self.blocked.push(reason);
     }
 
-    pub(super) fn shared(self) -> Part {
+    pub(super) fn into_shared(self) -> Part {
         Part(Arc::new(self))
     }
 }
@@ -196,16 +200,16 @@ impl Held {
 impl Part {
     /// Creates a `Part` from wake-up conditions and the reasons for waiting.
     pub fn new(wait: Wait, blocked: Vec<NotYet>) -> Part {
-        let mut held = Held { alarm: wait.alarm, blocked, ..Held::default() };
-        wait.looks().for_each(|(poll, sight)| held.poll(poll, sight));
-        held.shared()
+        let mut held = WakeupSet { alarm: wait.alarm, blocked, ..WakeupSet::default() };
+        wait.looks().for_each(|(poll, sight)| held.wake_on_change(poll, sight));
+        held.into_shared()
     }
 
     /// Quick check whether `changes` can affect this subtask. May return false positives.
     #[inline]
-    fn may_find(&self, changes: &Changes) -> bool {
+    fn may_be_affected_by(&self, changes: &Changes) -> bool {
         let passes = |(word, bit): (usize, u64)| self.0.sieve[word] & bit != 0;
-        changes.api || !self.0.others.is_empty() || changes.ended.iter().any(|pod| passes(sifted(*pod)))
+        changes.api || !self.0.others.is_empty() || changes.ended.iter().any(|pod| passes(pod_filter_bit(*pod)))
     }
 
     /// Returns the time at which the subtask must run even if nothing has changed.
@@ -235,11 +239,11 @@ impl Part {
             return self.looks().map(|(poll, _)| poll.from(from)).min();
         }
         let others = self.0.others.iter().filter(|(_, sight)| changes.concern(*sight)).map(|(poll, _)| poll.from(from));
-        others.chain(changes.ended.iter().filter_map(|pod| self.finds_gone(*pod, from))).min()
+        others.chain(changes.ended.iter().filter_map(|pod| self.next_deletion_poll(*pod, from))).min()
     }
 
     /// Returns the earliest tick at or after `from` of any poll that waits for `pod` to disappear.
-    fn finds_gone(&self, pod: PodId, from: Time) -> Option<Time> {
+    fn next_deletion_poll(&self, pod: PodId, from: Time) -> Option<Time> {
         self.0.ends.iter().filter(|(other, _)| *other == pod).map(|(_, poll)| poll.from(from)).min()
     }
 }
@@ -248,13 +252,13 @@ impl Part {
 mod tests {
     use super::*;
 
-    fn at(seconds: u64) -> Time {
+    fn at_secs(seconds: u64) -> Time {
         Time::ZERO + Span::secs(seconds)
     }
 
     #[test]
-    fn a_part_is_woken_by_what_its_polls_look_at_and_by_nothing_else() {
-        let poll = |phase| Poll { phase: at(phase), period: Span::secs(10) };
+    fn a_subtask_is_woken_only_by_changes_that_it_watches() {
+        let poll = |phase| Poll { phase: at_secs(phase), period: Span::secs(10) };
         let polls = vec![
             (poll(3), Sight::End(PodId(7))),
             (poll(1), Sight::End(PodId(4))),
@@ -269,15 +273,15 @@ mod tests {
         };
         assert_eq!(part.looks().count(), 3);
         assert!(!part.looks_at_anything());
-        assert_eq!(part.tick(&ended(&[5]), at(20)), None);
-        assert_eq!(part.tick(&ended(&[7]), at(20)), Some(at(23)));
-        assert_eq!(part.tick(&ended(&[7, 4]), at(20)), Some(at(21)));
-        assert_eq!(part.tick(&Changes { machines: true, ..Changes::default() }, at(20)), Some(at(25)));
-        assert_eq!(part.tick(&Changes { api: true, ..Changes::default() }, at(22)), Some(at(23)));
+        assert_eq!(part.tick(&ended(&[5]), at_secs(20)), None);
+        assert_eq!(part.tick(&ended(&[7]), at_secs(20)), Some(at_secs(23)));
+        assert_eq!(part.tick(&ended(&[7, 4]), at_secs(20)), Some(at_secs(21)));
+        assert_eq!(part.tick(&Changes { machines: true, ..Changes::default() }, at_secs(20)), Some(at_secs(25)));
+        assert_eq!(part.tick(&Changes { api: true, ..Changes::default() }, at_secs(22)), Some(at_secs(23)));
     }
 
     #[test]
-    fn a_poll_ticks_at_its_phase_and_every_period_from_there() {
+    fn a_poll_ticks_at_its_offset_and_then_once_per_period() {
         let at = |seconds| Time::ZERO + Span::secs(seconds);
         let poll = Poll { phase: at(3), period: Span::secs(5) };
         assert!(poll.ticks_at(at(3)) && poll.ticks_at(at(13)) && !poll.ticks_at(at(12)) && !poll.ticks_at(at(2)));

@@ -39,7 +39,7 @@ mod tests {
     use crate::world::ids::ZoneId;
 
     /// Builds one node group from (zone, minor version) pairs, in launch order.
-    fn group(machines: &[(u32, u16)]) -> IdVec<NodeId, Instance> {
+    fn node_group(machines: &[(u32, u16)]) -> IdVec<NodeId, Instance> {
         let instance = |(slot, (zone, minor)): (usize, &(u32, u16))| Instance {
             pool: Some(PoolId(0)),
             master: None,
@@ -53,32 +53,32 @@ mod tests {
         machines.iter().enumerate().map(instance).collect()
     }
 
-    fn gone(machines: &[(u32, u16)], policy: ScaleIn, count: usize) -> Vec<u32> {
-        leavers(&group(machines), PoolId(0), policy, count).iter().map(|node| node.0).collect()
+    fn terminated_ids(machines: &[(u32, u16)], policy: ScaleIn, count: usize) -> Vec<u32> {
+        leavers(&node_group(machines), PoolId(0), policy, count).iter().map(|node| node.0).collect()
     }
 
     #[test]
-    fn the_zone_with_most_machines_gives_one_up_first() {
+    fn scale_in_starts_in_the_zone_with_the_most_instances() {
         let machines = [(0, 31), (1, 31), (1, 31), (2, 31)];
-        assert_eq!(gone(&machines, ScaleIn::Newest, 1), [2]);
-        assert_eq!(gone(&machines, ScaleIn::Oldest, 1), [1]);
+        assert_eq!(terminated_ids(&machines, ScaleIn::Newest, 1), [2]);
+        assert_eq!(terminated_ids(&machines, ScaleIn::Oldest, 1), [1]);
     }
 
     #[test]
-    fn the_oldest_template_goes_before_the_oldest_machine() {
+    fn scale_in_prefers_the_oldest_template_over_the_oldest_instance() {
         let machines = [(0, 31), (0, 30), (0, 31)];
-        assert_eq!(gone(&machines, ScaleIn::OldestTemplate, 2), [1, 0]);
-        assert_eq!(gone(&machines, ScaleIn::Oldest, 2), [0, 1]);
-        assert_eq!(gone(&machines, ScaleIn::Newest, 2), [2, 1]);
+        assert_eq!(terminated_ids(&machines, ScaleIn::OldestTemplate, 2), [1, 0]);
+        assert_eq!(terminated_ids(&machines, ScaleIn::Oldest, 2), [0, 1]);
+        assert_eq!(terminated_ids(&machines, ScaleIn::Newest, 2), [2, 1]);
     }
 
     #[test]
-    fn a_group_shrinks_evenly_and_never_below_none() {
+    fn a_node_group_shrinks_evenly_and_never_below_zero() {
         let machines = [(0, 31), (1, 31), (2, 31), (0, 31), (1, 31), (2, 31)];
         let mut zones: Vec<u32> =
-            gone(&machines, ScaleIn::Oldest, 3).iter().map(|at| machines[*at as usize].0).collect();
+            terminated_ids(&machines, ScaleIn::Oldest, 3).iter().map(|at| machines[*at as usize].0).collect();
         zones.sort_unstable();
         assert_eq!(zones, [0, 1, 2]);
-        assert_eq!(gone(&machines, ScaleIn::Oldest, 9).len(), 6);
+        assert_eq!(terminated_ids(&machines, ScaleIn::Oldest, 9).len(), 6);
     }
 }

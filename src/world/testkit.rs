@@ -69,26 +69,28 @@ impl FakeCluster {
 }
 
 /// A fixed duration in milliseconds.
-pub(crate) const fn ms(n: u64) -> Dist {
+pub(crate) const fn fixed_ms(n: u64) -> Dist {
     Dist::Fixed(Span::millis(n))
 }
 
 /// Three control-plane nodes, three workers, one client node and a three-pod workload `web`, with short fixed timings.
 pub(crate) fn small_spec() -> Spec {
     let machine = MachineSpec {
-        shutdown: ms(10_000),
-        launch: ms(5_000),
-        boot: ms(60_000),
-        join: ms(10_000),
-        volume_attach: ms(20_000),
+        shutdown: fixed_ms(10_000),
+        launch: fixed_ms(5_000),
+        boot: fixed_ms(60_000),
+        join: fixed_ms(10_000),
+        volume_attach: fixed_ms(20_000),
         shutdown_grace: Span::ZERO,
         closes_sockets: true,
     };
-    let groups = [group("new", Connections::New), group("kept", Connections::KeptAlive { pool: 10 })];
+    let groups = [client_group("new", Connections::New), client_group("kept", Connections::KeptAlive { pool: 10 })];
     Spec {
-        pools: [pool("workers", 3, true, &machine), pool("clients", 1, false, &machine)].into_iter().collect(),
+        pools: [node_pool("workers", 3, true, &machine), node_pool("clients", 1, false, &machine)]
+            .into_iter()
+            .collect(),
         control_plane: control_plane(machine),
-        apps: [web()].into_iter().collect(),
+        apps: [web_workload()].into_iter().collect(),
         budgets: vec![BudgetSpec {
             name: "web".to_owned(),
             apps: vec![AppId(0)],
@@ -116,7 +118,7 @@ const NODE_GROUP: NodeGroupSpec = NodeGroupSpec {
     rebalance: false,
 };
 
-fn pool(name: &str, count: u32, upgrade: bool, machine: &MachineSpec) -> PoolSpec {
+fn node_pool(name: &str, count: u32, upgrade: bool, machine: &MachineSpec) -> PoolSpec {
     PoolSpec {
         name: name.to_owned(),
         count,
@@ -133,7 +135,7 @@ fn pool(name: &str, count: u32, upgrade: bool, machine: &MachineSpec) -> PoolSpe
     }
 }
 
-fn web() -> AppSpec {
+fn web_workload() -> AppSpec {
     let readiness = ProbeSpec {
         initial_delay: Span::ZERO,
         period: Span::secs(5),
@@ -160,8 +162,8 @@ fn web() -> AppSpec {
         pre_stop_kind: PreStopKind::Exec,
         grace: Span::secs(30),
         on_sigterm: OnSigterm::Drain,
-        reaction: ms(5),
-        start_up: ms(500),
+        reaction: fixed_ms(5),
+        start_up: fixed_ms(500),
         readiness: Some(readiness),
         liveness: None,
         startup: None,
@@ -175,7 +177,7 @@ fn web() -> AppSpec {
         rollout: RolloutSpec::DEFAULT,
         service: ServiceKind::ClusterIp,
         balancer: None,
-        latency: ms(5),
+        latency: fixed_ms(5),
         concurrency: None,
         latency_busy: None,
         warm_up: Span::ZERO,
@@ -188,7 +190,7 @@ fn web() -> AppSpec {
     }
 }
 
-fn group(name: &str, connections: Connections) -> GroupSpec {
+fn client_group(name: &str, connections: Connections) -> GroupSpec {
     GroupSpec {
         name: name.to_owned(),
         app: AppId(0),
@@ -211,18 +213,18 @@ fn group(name: &str, connections: Connections) -> GroupSpec {
 fn timings() -> Timings {
     Timings {
         network: Dist::Fixed(Span::micros(500)),
-        watch: ms(3),
-        reconcile: ms(2),
-        scheduling: ms(2),
-        pod_worker: ms(10),
-        sandbox: ms(500),
-        container_start: ms(200),
-        sandbox_removal: ms(200),
+        watch: fixed_ms(3),
+        reconcile: fixed_ms(2),
+        scheduling: fixed_ms(2),
+        pod_worker: fixed_ms(10),
+        sandbox: fixed_ms(500),
+        container_start: fixed_ms(200),
+        sandbox_removal: fixed_ms(200),
         kubelets_together: false,
-        reclaim: Some(ms(500)),
-        proxy_sync: ms(50),
-        proxy_start: ms(3_000),
-        kubelet_start: ms(2_000),
+        reclaim: Some(fixed_ms(500)),
+        proxy_sync: fixed_ms(50),
+        proxy_start: fixed_ms(3_000),
+        kubelet_start: fixed_ms(2_000),
         proxy_min_sync: None,
     }
 }
@@ -245,13 +247,13 @@ fn control_plane(machine: MachineSpec) -> ControlPlaneSpec {
             heartbeat: Span::millis(100),
             election: Span::millis(1000),
             pre_vote: None,
-            fsync: ms(3),
+            fsync: fixed_ms(3),
             fsync_busy: None,
         },
         api_server: ApiServerSpec {
             shutdown_delay: Span::ZERO,
-            listen: ms(2_000),
-            ready: ms(8_000),
+            listen: fixed_ms(2_000),
+            ready: fixed_ms(8_000),
             grace: Span::secs(30),
             liveness: true,
             liveness_failures: 8,
@@ -267,9 +269,9 @@ fn control_plane(machine: MachineSpec) -> ControlPlaneSpec {
             connect_retry: Span::ZERO,
             next_tries: 0,
             connect_timeout: Span::secs(4),
-            propagation: ms(1_000),
-            deregistration: ms(5_000),
-            lease: ms(0),
+            propagation: fixed_ms(1_000),
+            deregistration: fixed_ms(5_000),
+            lease: fixed_ms(0),
             on_down: OnDown::Keep,
             fail_open: false,
         },
@@ -282,8 +284,8 @@ fn control_plane(machine: MachineSpec) -> ControlPlaneSpec {
             toleration: Span::secs(300),
             eviction: None,
             pod_eviction_timeout: Span::secs(300),
-            cache_sync: ms(2_000),
-            restart: Some(ms(5_000)),
+            cache_sync: fixed_ms(2_000),
+            restart: Some(fixed_ms(5_000)),
         },
         machine,
         group: NODE_GROUP,

@@ -8,24 +8,24 @@ use crate::common;
 
 /// A command that is still running after this many polls (ten seconds) counts as hung. Rejecting input takes
 /// milliseconds.
-const LOOKS: u32 = 2_000;
-const LOOK_EVERY: Duration = Duration::from_millis(5);
+const POLLS_MAX: u32 = 2_000;
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// A temporary directory for a scenario file and the command's output.
-struct Desk {
+struct Workspace {
     folder: tempfile::TempDir,
 }
 
-impl Desk {
-    fn new() -> Desk {
-        Desk { folder: tempfile::tempdir().expect("there is room") }
+impl Workspace {
+    fn new() -> Workspace {
+        Workspace { folder: tempfile::tempdir().expect("there is room") }
     }
 
     fn path(&self, name: &str) -> PathBuf {
         self.folder.path().join(name)
     }
 
-    fn file(&self, bytes: impl AsRef<[u8]>) -> PathBuf {
+    fn write_scenario(&self, bytes: impl AsRef<[u8]>) -> PathBuf {
         let path = self.path("plan.toml");
         std::fs::write(&path, bytes).expect("it can be written");
         path
@@ -35,11 +35,11 @@ impl Desk {
     fn run(&self, scenario: &Path, more: &[&str]) -> Output {
         let mut command = rollproof();
         command.arg("run").arg(scenario).args(more).arg("--out").arg(self.path("out"));
-        within_patience(command)
+        output_with_timeout(command)
     }
 
     /// Asserts that `rollproof run` rejects the input cleanly with exit code 2, and returns its stderr.
-    fn refusal(&self, scenario: &Path, more: &[&str]) -> String {
+    fn expect_rejected(&self, scenario: &Path, more: &[&str]) -> String {
         let ended = self.run(scenario, more);
         let said = text(&ended.stderr);
         assert_eq!(ended.status.code(), Some(2), "{more:?}: {said}");
@@ -63,13 +63,13 @@ fn rollproof() -> Command {
 }
 
 /// Runs the command to completion, and panics if it hangs.
-fn within_patience(mut command: Command) -> Output {
+fn output_with_timeout(mut command: Command) -> Output {
     let mut child = command.spawn().expect("the command starts");
     let mut looks = 0;
     // The output is short, so the pipes cannot fill up before the command exits.
-    while child.try_wait().expect("it can be waited for").is_none() && looks < LOOKS {
+    while child.try_wait().expect("it can be waited for").is_none() && looks < POLLS_MAX {
         looks += 1;
-        std::thread::sleep(LOOK_EVERY);
+        std::thread::sleep(POLL_INTERVAL);
     }
     if child.try_wait().expect("it can be waited for").is_none() {
         child.kill().expect("it can be stopped");
@@ -82,12 +82,12 @@ fn text(bytes: &[u8]) -> String {
     String::from_utf8(bytes.to_vec()).expect("output is UTF-8")
 }
 
-fn shipped(name: &str) -> PathBuf {
+fn shipped_path(name: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("scenarios").join(format!("{name}.toml"))
 }
 
 /// A minimal valid scenario, followed by the lines in `more`.
-fn small(more: &str) -> String {
+fn minimal_scenario(more: &str) -> String {
     format!(
         "schema = 1\n[cluster]\nversion = {{ from = \"1.14.10\", to = \"1.15.7\" }}\n[strategy]\nname = \"kops-1.15\"\n\
          [[node_pool]]\nname = \"workers\"\n[app.web]\nreplicas = 2\n{more}"
@@ -115,9 +115,9 @@ kind = "node-poweroff"
 "#;
 
 #[test]
-fn ten_mistakes_are_told_in_one_go_with_place_caret_and_help() {
-    let desk = Desk::new();
-    let said = desk.refusal(&desk.file(TEN_MISTAKES), &[]);
+fn all_errors_are_reported_at_once_with_location_caret_and_help() {
+    let desk = Workspace::new();
+    let said = desk.expect_rejected(&desk.write_scenario(TEN_MISTAKES), &[]);
     let places = ["3:36", "5:12", "6:1", "9:9", "11:12", "12:9", "13:14", "14:24", "14:45", "16:8", "18:8"];
     for place in places {
         assert!(said.contains(&format!("plan.toml:{place}: error[E")), "{place} in:\n{said}");
@@ -134,18 +134,18 @@ fn ten_mistakes_are_told_in_one_go_with_place_caret_and_help() {
 
 #[test]
 fn diagnostics_fit_into_80_columns() {
-    let desk = Desk::new();
-    let said = desk.refusal(&desk.file(TEN_MISTAKES), &["--set", "cluster.version.to=\"1.19.0\""]);
+    let desk = Workspace::new();
+    let said = desk.expect_rejected(&desk.write_scenario(TEN_MISTAKES), &["--set", "cluster.version.to=\"1.19.0\""]);
     for line in said.lines() {
         assert!(line.chars().count() <= 80, "{line}");
     }
 }
 
 #[test]
-fn a_file_that_says_nothing_lacks_all_that_is_required() {
-    let desk = Desk::new();
+fn empty_scenario_reports_every_required_key() {
+    let desk = Workspace::new();
     for nothing in ["", "\n", "# only a comment\n"] {
-        let said = desk.refusal(&desk.file(nothing), &[]);
+        let said = desk.expect_rejected(&desk.write_scenario(nothing), &[]);
         for key in ["schema", "cluster", "strategy"] {
             assert!(said.contains(&format!("`{key}` is missing")), "{said}");
         }
@@ -153,24 +153,24 @@ fn a_file_that_says_nothing_lacks_all_that_is_required() {
 }
 
 #[test]
-fn bytes_that_are_no_text_are_refused() {
-    let desk = Desk::new();
+fn binary_and_invalid_utf8_files_are_rejected() {
+    let desk = Workspace::new();
     for (bytes, word) in [
         (b"schema = \xff1\n".to_vec(), "UTF-8"),
         (b"schema\0 = 1".to_vec(), "1:7"),
         (b"PK\x03\x04\x14\0\0\0\x08\0plan.toml".to_vec(), "is a zip archive, not a text file"),
         (b"\x80\x02}q\0(X\x06\0\0\0schema".to_vec(), "the file is binary, not text"),
     ] {
-        let said = desk.refusal(&desk.file(bytes), &[]);
+        let said = desk.expect_rejected(&desk.write_scenario(bytes), &[]);
         assert!(unwrapped(&said).contains(word), "{word} in:\n{said}");
     }
 }
 
 /// `>` in Windows PowerShell writes UTF-16, and some editors start UTF-8 with a byte order mark.
 #[test]
-fn a_scenario_means_the_same_in_each_encoding_that_it_is_saved_in() {
-    let desk = Desk::new();
-    let plan = small("# Größe\r\n");
+fn utf8_and_utf16_scenarios_give_the_same_result() {
+    let desk = Workspace::new();
+    let plan = minimal_scenario("# Größe\r\n");
     let units: Vec<u16> = format!("\u{feff}{plan}").encode_utf16().collect();
     let saved = [
         plan.clone().into_bytes(),
@@ -179,7 +179,7 @@ fn a_scenario_means_the_same_in_each_encoding_that_it_is_saved_in() {
         units.iter().flat_map(|unit| unit.to_be_bytes()).collect(),
     ];
     let results = saved.map(|bytes| {
-        let ended = desk.run(&desk.file(bytes), &["--output", "json"]);
+        let ended = desk.run(&desk.write_scenario(bytes), &["--output", "json"]);
         assert_eq!(ended.status.code(), Some(0), "{}", text(&ended.stderr));
         text(&ended.stdout)
     });
@@ -187,23 +187,23 @@ fn a_scenario_means_the_same_in_each_encoding_that_it_is_saved_in() {
 }
 
 #[test]
-fn size_and_depth_have_limits() {
-    let desk = Desk::new();
-    let said = desk.refusal(&desk.file(vec![b'#'; (64 << 20) + 1]), &[]);
+fn oversized_and_deeply_nested_scenarios_are_rejected() {
+    let desk = Workspace::new();
+    let said = desk.expect_rejected(&desk.write_scenario(vec![b'#'; (64 << 20) + 1]), &[]);
     assert!(said.contains("MiB") || said.contains("bytes"), "{said}");
     for deep in ["[".repeat(100_000), "{a=".repeat(100_000)] {
-        let said = desk.refusal(&desk.file(format!("a = {deep}")), &[]);
+        let said = desk.expect_rejected(&desk.write_scenario(format!("a = {deep}")), &[]);
         assert!(unwrapped(&said).contains("nested deeper"), "{said}");
     }
     let many =
         (0..=rollproof::scenario::MAX_APPS).map(|index| format!("[app.a{index}]\nreplicas = 0\n")).collect::<String>();
-    let said = desk.refusal(&desk.file(small(&many)), &[]);
+    let said = desk.expect_rejected(&desk.write_scenario(minimal_scenario(&many)), &[]);
     assert!(said.contains("MAX_APPS"), "{said}");
 }
 
 #[test]
-fn a_value_that_cannot_be_is_refused_in_the_file() {
-    let desk = Desk::new();
+fn each_invalid_scenario_value_gives_exactly_one_error() {
+    let desk = Workspace::new();
     for (lines, said) in [
         ("cpu = nan", "finite"),
         ("traffic.all = { from = \"pool:workers\", rps = inf }", "finite"),
@@ -224,15 +224,15 @@ fn a_value_that_cannot_be_is_refused_in_the_file() {
         ("[[node_pool]]\nname = \"workers\"", "duplicate node pool name `workers`"),
         ("[limits]\nhorizon = \"0s\"", "at least 1ms"),
     ] {
-        let found = desk.refusal(&desk.file(small(lines)), &[]);
+        let found = desk.expect_rejected(&desk.write_scenario(minimal_scenario(lines)), &[]);
         assert!(unwrapped(&found).contains(said), "{lines}: {said} in:\n{found}");
         assert_eq!(found.matches(": error[E").count(), 1, "{lines}:\n{found}");
     }
 }
 
 #[test]
-fn an_argument_is_refused_at_its_own_place() {
-    let desk = Desk::new();
+fn errors_in_set_overrides_point_at_the_argument() {
+    let desk = Workspace::new();
     for (argument, said) in [
         ("cluster.control_plane.replicas=0", "from 1 to 9"),
         ("node_pool.workers.count=1000000", "MAX_NODES"),
@@ -247,26 +247,27 @@ fn an_argument_is_refused_at_its_own_place() {
         ("cluster.version.to=\"1.14.9\"", "cannot downgrade"),
         ("cluster.version.to=\"2.0.0\"", "major version"),
     ] {
-        let found = desk.refusal(&shipped("book-ch18"), &["--set", argument]);
+        let found = desk.expect_rejected(&shipped_path("book-ch18"), &["--set", argument]);
         assert!(found.contains("--set #1:1:") && unwrapped(&found).contains(said), "{argument}: {said} in:\n{found}");
         assert!(found.contains('^'), "{found}");
     }
 }
 
 #[test]
-fn a_skipped_minor_is_refused_before_time_zero_with_its_rule() {
-    let desk = Desk::new();
-    let said = unwrapped(&desk.refusal(&shipped("book-ch18"), &["--set", "cluster.version.to=\"1.16.0\""]));
+fn skipping_a_minor_version_is_rejected_citing_the_skew_policy() {
+    let desk = Workspace::new();
+    let said =
+        unwrapped(&desk.expect_rejected(&shipped_path("book-ch18"), &["--set", "cluster.version.to=\"1.16.0\""]));
     assert!(said.starts_with("--set #1:1:20: error[E0202]: "), "{said}");
     assert!(said.contains("version skew policy") && said.contains("upgrade to 1.15 first"), "{said}");
     assert!(said.contains("^^^^^^^^"), "{said}");
 }
 
 #[test]
-fn what_is_no_file_is_refused_without_waiting_for_it() {
-    let desk = Desk::new();
+fn directories_and_missing_paths_are_rejected_briefly() {
+    let desk = Workspace::new();
     for path in [desk.folder.path().to_path_buf(), desk.path("missing.toml"), PathBuf::from("")] {
-        let said = desk.refusal(&path, &[]);
+        let said = desk.expect_rejected(&path, &[]);
         assert!(said.lines().count() <= 6, "{said}");
     }
 }
@@ -274,39 +275,39 @@ fn what_is_no_file_is_refused_without_waiting_for_it() {
 #[test]
 #[cfg(unix)]
 fn pipes_and_devices_are_refused_without_being_read() {
-    let desk = Desk::new();
+    let desk = Workspace::new();
     let pipe = desk.path("pipe.toml");
     let made = Command::new("mkfifo").arg(&pipe).status().expect("Unix has mkfifo");
     assert!(made.success());
     for path in [pipe, PathBuf::from("/dev/zero"), PathBuf::from("/dev/null")] {
-        let said = desk.refusal(&path, &[]);
+        let said = desk.expect_rejected(&path, &[]);
         assert!(said.contains("not a regular file"), "{said}");
     }
 }
 
 #[test]
-fn every_answer_has_its_exit_code() {
+fn run_exit_code_reflects_the_verdict_or_write_error() {
     for (scenario, more, code) in [
         ("book-ch18", &[][..], 0),
         ("no-prestop", &[][..], 1),
         ("book-ch18", &["--set", "limits.horizon=\"5m\""][..], 3),
         ("book-ch18", &["--set", "limits.events=100"][..], 3),
     ] {
-        let desk = Desk::new();
-        let ended = desk.run(&shipped(scenario), more);
+        let desk = Workspace::new();
+        let ended = desk.run(&shipped_path(scenario), more);
         assert_eq!(ended.status.code(), Some(code), "{scenario} {more:?}: {}", text(&ended.stderr));
         assert!(!ended.stdout.is_empty() && desk.path("out").exists(), "{scenario} {more:?}");
     }
-    let desk = Desk::new();
+    let desk = Workspace::new();
     std::fs::write(desk.path("out"), "").expect("it can be written");
-    let ended = desk.run(&shipped("book-ch18"), &[]);
+    let ended = desk.run(&shipped_path("book-ch18"), &[]);
     assert_eq!(ended.status.code(), Some(5), "{}", text(&ended.stderr));
 }
 
 #[test]
 #[cfg(unix)]
-fn a_run_whose_reader_goes_away_ends_quietly() {
-    let desk = Desk::new();
+fn run_exits_quietly_on_a_broken_pipe() {
+    let desk = Workspace::new();
     let line = "\"$0\" run scenarios/book-ch18.toml --quiet --out \"$1\" -o json | head -1";
     let mut command = Command::new("sh");
     command.current_dir(env!("CARGO_MANIFEST_DIR")).args(["-c", line, env!("CARGO_BIN_EXE_rollproof")]);
@@ -315,15 +316,15 @@ fn a_run_whose_reader_goes_away_ends_quietly() {
 }
 
 #[test]
-fn hostile_names_never_reach_a_terminal_or_a_page_as_they_are() {
+fn control_characters_and_markup_in_names_are_escaped_in_all_output() {
     const HOSTILE: [&str; 4] = ["<script>", "\u{1b}[31m", "\u{202e}", "\u{2066}"];
-    let desk = Desk::new();
-    let about = small("[app.\"<script>\\u001b[31m\\u202e\"]\nreplicas = 1\n");
-    let said = desk.refusal(&desk.file(about), &[]);
+    let desk = Workspace::new();
+    let about = minimal_scenario("[app.\"<script>\\u001b[31m\\u202e\"]\nreplicas = 1\n");
+    let said = desk.expect_rejected(&desk.write_scenario(about), &[]);
     assert!(HOSTILE[1..].iter().all(|hostile| !said.contains(hostile)), "{said:?}");
     let name = format!("x{}.toml", HOSTILE.concat());
     let path = desk.path(&name);
-    std::fs::write(&path, small("traffic.all = { from = \"pool:workers\" }\n")).expect("it can be written");
+    std::fs::write(&path, minimal_scenario("traffic.all = { from = \"pool:workers\" }\n")).expect("it can be written");
     let ended = desk.run(&path, &["-o", "json"]);
     assert!(matches!(ended.status.code(), Some(0 | 1)), "{}", text(&ended.stderr));
     for written in [text(&ended.stdout), text(&ended.stderr)] {
@@ -352,7 +353,7 @@ fn files_below(folder: &Path) -> Vec<PathBuf> {
 }
 
 #[test]
-fn every_shipped_scenario_passes_check_and_its_printed_form_runs_the_same() {
+fn shipped_scenarios_pass_check_and_their_resolved_form_runs_identically() {
     let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("scenarios");
     let all: Vec<PathBuf> =
         files_below(&folder).into_iter().filter(|path| path.extension().is_some_and(|end| end == "toml")).collect();
@@ -368,13 +369,13 @@ fn every_shipped_scenario_passes_check_and_its_printed_form_runs_the_same() {
             // The scenarios in subfolders include large benchmarks, so only check that they load.
             continue;
         }
-        let desk = Desk::new();
+        let desk = Workspace::new();
         let digest = |path: &Path| {
             let ended = rollproof().args(["run", "-o", "json"]).arg(path).arg("--out").arg(desk.path("out")).output();
             let ended = ended.expect("the command starts");
             let result: serde_json::Value = serde_json::from_slice(&ended.stdout).expect("the result is JSON");
             result["digest"].as_str().expect("there is one").to_owned()
         };
-        assert_eq!(digest(&path), digest(&desk.file(&printed.stdout)), "{path:?}");
+        assert_eq!(digest(&path), digest(&desk.write_scenario(&printed.stdout)), "{path:?}");
     }
 }

@@ -5,10 +5,10 @@ use std::process::Command;
 
 /// Runs a short proof with the extra arguments `more`, and compares it with `base.json` in `home`.
 fn prove(home: &Path, more: &[&str]) -> (Option<i32>, String) {
-    held_against("base.json", home, more)
+    prove_with_baseline("base.json", home, more)
 }
 
-fn held_against(baseline: &str, home: &Path, more: &[&str]) -> (Option<i32>, String) {
+fn prove_with_baseline(baseline: &str, home: &Path, more: &[&str]) -> (Option<i32>, String) {
     let plan = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios/flaws/no-pre-stop-repaired.toml");
     let mut command = Command::new(env!("CARGO_BIN_EXE_rollproof"));
     command.arg("prove").arg(plan).args(["--faults", "0", "--seeds", "30", "--bound", "0.2", "--no-static"]);
@@ -18,26 +18,26 @@ fn held_against(baseline: &str, home: &Path, more: &[&str]) -> (Option<i32>, Str
     (ran.status.code(), text)
 }
 
-const WORSE: [&str; 2] = ["--set", "app.web.pre_stop=\"0s\""];
+const REMOVE_PRESTOP: [&str; 2] = ["--set", "app.web.pre_stop=\"0s\""];
 
 #[test]
-fn what_is_worse_than_accepted_fails_and_says_what_it_was() {
+fn regression_exits_1_and_shows_the_baseline_value() {
     let home = tempfile::tempdir().expect("there is room");
     let (code, text) = prove(home.path(), &[]);
     assert!(code == Some(2) && text.contains("use --update-baseline to create the baseline"), "{text}");
     assert_eq!(prove(home.path(), &["--update-baseline"]).0, Some(0));
     let (code, text) = prove(home.path(), &[]);
     assert!(code == Some(0) && text.contains("BASELINE  the result matches the baseline"), "{text}");
-    let (code, text) = prove(home.path(), &WORSE);
+    let (code, text) = prove(home.path(), &REMOVE_PRESTOP);
     assert!(code == Some(1) && text.contains("regression: requests lost in the worst run: was 0, now "), "{text}");
     assert!(text.contains("regression: verdict: was HOLDS, now REFUTED"), "{text}");
 }
 
 #[test]
-fn what_was_refuted_and_accepted_passes_until_it_gets_worse() {
+fn refuted_baseline_passes_until_the_result_gets_worse() {
     let home = tempfile::tempdir().expect("there is room");
-    assert_eq!(prove(home.path(), &[&WORSE[..], &["--update-baseline"]].concat()).0, Some(0));
-    assert_eq!(prove(home.path(), &WORSE).0, Some(0));
+    assert_eq!(prove(home.path(), &[&REMOVE_PRESTOP[..], &["--update-baseline"]].concat()).0, Some(0));
+    assert_eq!(prove(home.path(), &REMOVE_PRESTOP).0, Some(0));
     let (code, text) = prove(home.path(), &[]);
     assert!(code == Some(0) && text.contains("better than the baseline"), "{text}");
     let later = ["--set", "app.web.pre_stop=\"0s\"", "--set", "app.web.traffic.new.rps=500"];
@@ -45,7 +45,7 @@ fn what_was_refuted_and_accepted_passes_until_it_gets_worse() {
 }
 
 #[test]
-fn figures_of_another_question_are_not_compared_and_a_broken_file_is_refused() {
+fn baseline_with_other_options_or_invalid_content_is_rejected() {
     let home = tempfile::tempdir().expect("there is room");
     assert_eq!(prove(home.path(), &["--update-baseline"]).0, Some(0));
     let (code, text) = prove(home.path(), &["--laws", "no-loss"]);
@@ -60,16 +60,16 @@ fn figures_of_another_question_are_not_compared_and_a_broken_file_is_refused() {
 }
 
 #[test]
-fn a_baseline_that_is_not_there_is_told_before_the_proof() {
+fn missing_baseline_is_reported_before_the_proof_runs() {
     let home = tempfile::tempdir().expect("there is room");
     let (code, text) = prove(home.path(), &[]);
     assert!(code == Some(2) && !home.path().join("out").exists(), "{text}");
-    let (code, text) = held_against("nowhere/base.json", home.path(), &["--update-baseline"]);
+    let (code, text) = prove_with_baseline("nowhere/base.json", home.path(), &["--update-baseline"]);
     assert!(code == Some(5) && text.contains("directory `nowhere` does not exist"), "{text}");
 }
 
 #[test]
-fn proofs_that_accept_at_the_same_time_keep_what_the_others_have_accepted() {
+fn concurrent_baseline_updates_keep_all_entries() {
     let home = tempfile::tempdir().expect("there is room");
     std::thread::scope(|scope| {
         for plan in 0..6 {
@@ -86,7 +86,7 @@ fn proofs_that_accept_at_the_same_time_keep_what_the_others_have_accepted() {
 }
 
 #[test]
-fn what_a_baseline_says_reaches_no_terminal_raw_and_may_begin_with_a_mark() {
+fn baseline_may_have_a_bom_and_its_control_characters_are_escaped() {
     let home = tempfile::tempdir().expect("there is room");
     assert_eq!(prove(home.path(), &["--update-baseline"]).0, Some(0));
     let file = home.path().join("base.json");

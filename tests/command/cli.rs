@@ -20,7 +20,7 @@ fn text(bytes: &[u8]) -> String {
 }
 
 /// A minimal valid scenario.
-const PLAN: &str = r#"
+const MINIMAL_SCENARIO: &str = r#"
 schema = 1
 [cluster]
 version = { from = "1.14.10", to = "1.15.7" }
@@ -34,10 +34,10 @@ name = "kops-1.15"
 "#;
 
 /// Writes the minimal scenario to a temporary directory. Returns the directory and the file's path.
-fn plan() -> (tempfile::TempDir, String) {
+fn temp_scenario() -> (tempfile::TempDir, String) {
     let folder = tempfile::tempdir().expect("there is room");
     let path = folder.path().join("plan.toml");
-    std::fs::write(&path, PLAN).expect("it can be written");
+    std::fs::write(&path, MINIMAL_SCENARIO).expect("it can be written");
     let path = path.to_string_lossy().into_owned();
     (folder, path)
 }
@@ -61,7 +61,7 @@ fn help_names_every_command_and_every_exit_code_within_80_columns() {
 }
 
 #[test]
-fn bad_usage_ends_with_2_and_says_so_on_stderr_only() {
+fn usage_error_exits_2_and_writes_only_to_stderr() {
     for arguments in [&["run"][..], &["explode"], &["run", "x.toml", "--seed", "minus"], &[]] {
         let ended = output(arguments);
         assert_eq!(ended.status.code(), Some(2), "{arguments:?}");
@@ -73,7 +73,7 @@ fn bad_usage_ends_with_2_and_says_so_on_stderr_only() {
 }
 
 #[test]
-fn a_missing_scenario_ends_with_2_and_names_the_file() {
+fn missing_scenario_exits_2_and_names_the_file() {
     let ended = output(&["run", "no/such\u{1b}[31m.toml"]);
     assert_eq!(ended.status.code(), Some(2));
     let said = text(&ended.stderr);
@@ -81,69 +81,70 @@ fn a_missing_scenario_ends_with_2_and_names_the_file() {
 }
 
 /// Runs the command in `folder`, outside the repository. Returns the exit code, stdout and stderr.
-fn elsewhere(folder: &tempfile::TempDir, arguments: &[&str]) -> (Option<i32>, String, String) {
+fn run_in(folder: &tempfile::TempDir, arguments: &[&str]) -> (Option<i32>, String, String) {
     let ended = rollproof(arguments).current_dir(folder.path()).output().expect("the command starts");
     (ended.status.code(), text(&ended.stdout), text(&ended.stderr))
 }
 
 #[test]
-fn a_shipped_scenario_answers_to_its_name_anywhere() {
+fn shipped_scenario_is_found_by_name_from_any_directory() {
     let folder = tempfile::tempdir().expect("there is room");
     for name in ["flaws/no-pre-stop", "no-pre-stop", "scenarios/flaws/no-pre-stop.toml"] {
-        let (code, said, _) = elsewhere(&folder, &["run", name, "--set", "app.web.replicas=2"]);
+        let (code, said, _) = run_in(&folder, &["run", name, "--set", "app.web.replicas=2"]);
         assert_eq!(code, Some(1), "{name}: {said}");
         let again = format!("reproduce: rollproof run {name} --set app.web.replicas=2 --seed 1\n");
         assert!(said.replace("\\\n", "").ends_with(&again), "{said}");
     }
-    let (code, _, said) = elsewhere(&folder, &["check", "no-prestp"]);
+    let (code, _, said) = run_in(&folder, &["check", "no-prestp"]);
     assert!(code == Some(2) && said.contains("did you mean `no-prestop`?"), "{said}");
 }
 
 #[test]
-fn a_file_wins_over_the_shipped_scenario_of_its_name() {
+fn local_file_takes_precedence_over_a_shipped_scenario() {
     let folder = tempfile::tempdir().expect("there is room");
-    let name_of = |argument: &str| elsewhere(&folder, &["check", argument, "-q"]).1;
+    let name_of = |argument: &str| run_in(&folder, &["check", argument, "-q"]).1;
     assert!(name_of("hops").starts_with("hops: "));
     std::fs::create_dir(folder.path().join("scenarios")).expect("there is room");
     for (file, name) in [("scenarios/hops.toml", "of-the-folder"), ("hops", "here")] {
-        std::fs::write(folder.path().join(file), format!("name = \"{name}\"{PLAN}")).expect("it can be written");
+        std::fs::write(folder.path().join(file), format!("name = \"{name}\"{MINIMAL_SCENARIO}"))
+            .expect("it can be written");
         assert!(name_of("hops").starts_with(name), "{}", name_of("hops"));
     }
     // If a directory shadows a shipped scenario's name, the error suggests the scenario's full path.
     std::fs::create_dir(folder.path().join("restore")).expect("there is room");
-    let (code, _, said) = elsewhere(&folder, &["check", "restore"]);
+    let (code, _, said) = run_in(&folder, &["check", "restore"]);
     assert!(code == Some(2) && said.contains("did you mean `scenarios/restore.toml`?"), "{said}");
-    assert_eq!(elsewhere(&folder, &["check", "scenarios/restore.toml"]).0, Some(0));
+    assert_eq!(run_in(&folder, &["check", "scenarios/restore.toml"]).0, Some(0));
 }
 
 #[test]
 fn every_scenario_that_is_listed_can_be_shown_and_says_how_to_get_its_file() {
     let folder = tempfile::tempdir().expect("there is room");
-    let (_, listed, _) = elsewhere(&folder, &["list", "scenarios"]);
+    let (_, listed, _) = run_in(&folder, &["list", "scenarios"]);
     assert!(listed.contains("  book-ch18 ") && listed.contains("`rollproof show flaws/` lists them"), "{listed}");
-    assert!(elsewhere(&folder, &["show", "flaws/"]).1.contains("  no-pre-stop "));
+    assert!(run_in(&folder, &["show", "flaws/"]).1.contains("  no-pre-stop "));
     for name in ["hops", "flaws/no-pre-stop", "kops-best"] {
-        let (code, shown, _) = elsewhere(&folder, &["show", name]);
+        let (code, shown, _) = run_in(&folder, &["show", name]);
         assert!(code == Some(0) && shown.contains("Question: "), "{shown}");
         let (_, full) = shown.trim_end().split_once("rollproof init --from ").expect("it says how to get the file");
-        let (code, text, _) = elsewhere(&folder, &["init", "--from", full, "-"]);
+        let (code, text, _) = run_in(&folder, &["init", "--from", full, "-"]);
         assert!(code == Some(0) && text.contains("# Question: ") && full.ends_with(name), "{text}");
     }
     // Local scenarios are listed among the shipped ones, without duplicate names.
     std::fs::create_dir_all(folder.path().join("scenarios/ours")).expect("there is room");
     for file in ["hops", "team", "ours/one"] {
-        let text = format!("about = \"Ours?\"{PLAN}");
+        let text = format!("about = \"Ours?\"{MINIMAL_SCENARIO}");
         std::fs::write(folder.path().join(format!("scenarios/{file}.toml")), text).expect("it can be written");
     }
-    let (_, listed, _) = elsewhere(&folder, &["list", "scenarios"]);
+    let (_, listed, _) = run_in(&folder, &["list", "scenarios"]);
     assert_eq!((listed.matches("  hops ").count(), listed.matches(" Ours?").count()), (1, 2), "{listed}");
     assert!(listed.contains("  ours/ "), "{listed}");
-    assert_eq!(elsewhere(&folder, &["show", "team"]).1, "scenarios/team.toml\n\nOurs?\n");
-    assert_eq!(elsewhere(&folder, &["check", "ours/one"]).0, Some(0));
+    assert_eq!(run_in(&folder, &["show", "team"]).1, "scenarios/team.toml\n\nOurs?\n");
+    assert_eq!(run_in(&folder, &["check", "ours/one"]).0, Some(0));
 }
 
 /// Runs the command with `input` on stdin. Returns the exit code, stdout and stderr.
-fn piped(folder: &tempfile::TempDir, arguments: &[&str], input: &[u8]) -> (Option<i32>, String, String) {
+fn run_with_stdin(folder: &tempfile::TempDir, arguments: &[&str], input: &[u8]) -> (Option<i32>, String, String) {
     let mut command = rollproof(arguments);
     command.current_dir(folder.path()).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().expect("the command starts");
@@ -156,14 +157,15 @@ fn piped(folder: &tempfile::TempDir, arguments: &[&str], input: &[u8]) -> (Optio
 }
 
 #[test]
-fn a_dash_reads_the_scenario_from_standard_input_and_the_command_printed_names_what_was_kept() {
+fn scenario_from_stdin_is_saved_for_the_reproduce_command() {
     let folder = tempfile::tempdir().expect("there is room");
-    let (code, page, said) = piped(&folder, &["run", "-", "--set", "app.web.replicas=2"], PLAN.as_bytes());
+    let (code, page, said) =
+        run_with_stdin(&folder, &["run", "-", "--set", "app.web.replicas=2"], MINIMAL_SCENARIO.as_bytes());
     assert_eq!(code, Some(0), "{page}{said}");
     let (_, again) = page.split_once("reproduce: rollproof ").expect("it says how to run it again");
     let words: Vec<&str> = again.split([' ', '\n']).filter(|word| !matches!(*word, "" | "\\")).collect();
     assert!(words[1].ends_with("scenario.toml"), "{again}");
-    let (code, second, _) = elsewhere(&folder, &words);
+    let (code, second, _) = run_in(&folder, &words);
     assert!(code == Some(0) && second.contains("stdin: strategy kops-1.15"), "{second}");
     assert_eq!(page.lines().next(), second.lines().next());
     let quick = ["--seeds", "20", "--bound", "0.2"];
@@ -172,15 +174,15 @@ fn a_dash_reads_the_scenario_from_standard_input_and_the_command_printed_names_w
         (&["compare", "-", "--vary", "app.web.replicas=1,2"], &quick[..2]),
         (&["prove", "-", "--faults", "0", "--write", "junit"], &quick[..]),
     ] {
-        let (code, page, said) = piped(&folder, &[arguments, more].concat(), PLAN.as_bytes());
+        let (code, page, said) = run_with_stdin(&folder, &[arguments, more].concat(), MINIMAL_SCENARIO.as_bytes());
         assert!(matches!(code, Some(0 | 1 | 3)) && !page.is_empty(), "{arguments:?}: {said}");
     }
-    let (code, _, said) = piped(&folder, &["rare", "-"], PLAN.as_bytes());
+    let (code, _, said) = run_with_stdin(&folder, &["rare", "-"], MINIMAL_SCENARIO.as_bytes());
     assert!(code == Some(2) && said.contains("no fault in this scenario sets `every`"), "{said}");
 }
 
 #[test]
-fn what_is_wrong_with_standard_input_is_said_as_of_a_file() {
+fn errors_in_stdin_are_reported_like_errors_in_a_file() {
     let folder = tempfile::tempdir().expect("there is room");
     let large = vec![b'#'; (64 << 20) + 1];
     for (input, place, why) in [
@@ -189,7 +191,7 @@ fn what_is_wrong_with_standard_input_is_said_as_of_a_file() {
         (b"schema = '\xff'", "<stdin>:1:11: ", "not valid UTF-8"),
         (&large, "<stdin>: ", "larger than 64 MiB"),
     ] {
-        let (code, page, said) = piped(&folder, &["run", "-"], input);
+        let (code, page, said) = run_with_stdin(&folder, &["run", "-"], input);
         assert!(code == Some(2) && page.is_empty(), "{said}");
         assert!(said.contains(place) && said.contains(why), "{place} {why}: {said}");
     }
@@ -210,28 +212,28 @@ fn an_interrupt_ends_the_wait_for_standard_input() {
 }
 
 #[test]
-fn a_first_scenario_holds_as_it_is_and_loses_requests_where_its_comment_says_so() {
+fn init_scenario_holds_and_its_suggested_edits_work() {
     let folder = tempfile::tempdir().expect("there is room");
-    let (code, page, said) = elsewhere(&folder, &["init"]);
+    let (code, page, said) = run_in(&folder, &["init"]);
     assert!(code == Some(0) && page.is_empty() && said.contains("rollproof run upgrade.toml"), "{said}");
     let first = std::fs::read_to_string(folder.path().join("upgrade.toml")).expect("it is written");
     assert!(first.lines().all(|line| line.len() <= 80) && first.contains("try \"0s\""), "{first}");
-    assert_eq!(elsewhere(&folder, &["init", "-"]).1, first);
-    let (code, page, said) = elsewhere(&folder, &["run", "upgrade.toml"]);
+    assert_eq!(run_in(&folder, &["init", "-"]).1, first);
+    let (code, page, said) = run_in(&folder, &["run", "upgrade.toml"]);
     assert!(code == Some(0) && !said.contains("warning"), "{page}{said}");
     let without = first.replace("pre_stop = \"10s\"", "pre_stop = \"0s\"");
-    assert_eq!(piped(&folder, &["run", "-"], without.as_bytes()).0, Some(1));
+    assert_eq!(run_with_stdin(&folder, &["run", "-"], without.as_bytes()).0, Some(1));
     for (other, instead) in
         [("\"drain\"", "\"exit\""), ("\"new\"", "\"kept-alive\""), ("{ max_unavailable = 1 }", "\"none\"")]
     {
         assert!(first.contains(other));
-        let (code, _, said) = piped(&folder, &["check", "-"], first.replace(other, instead).as_bytes());
+        let (code, _, said) = run_with_stdin(&folder, &["check", "-"], first.replace(other, instead).as_bytes());
         assert!(code == Some(0) && !said.contains("warning"), "{instead}: {said}");
     }
 }
 
 #[test]
-fn init_writes_over_nothing_and_writes_all_or_nothing() {
+fn init_never_overwrites_and_leaves_no_partial_files() {
     let folder = tempfile::tempdir().expect("there is room");
     std::fs::write(folder.path().join("upgrade.toml"), "mine").expect("there is room");
     std::fs::create_dir(folder.path().join("plans")).expect("there is room");
@@ -241,21 +243,21 @@ fn init_writes_over_nothing_and_writes_all_or_nothing() {
         (&["init", "plans"], "`plans` already exists and is a directory"),
         (&["init", "new.toml", "--from", "hopps"], "did you mean `hops`?"),
     ] {
-        let (code, _, said) = elsewhere(&folder, arguments);
+        let (code, _, said) = run_in(&folder, arguments);
         assert!(code == Some(2) && said.contains(why), "{arguments:?}: {said}");
     }
     assert_eq!(std::fs::read(folder.path().join("upgrade.toml")).expect("it is there"), b"mine");
-    let (code, _, said) = elsewhere(&folder, &["init", "upgrade.toml/plan.toml"]);
+    let (code, _, said) = run_in(&folder, &["init", "upgrade.toml/plan.toml"]);
     assert!(code == Some(5) && said.contains("cannot write `upgrade.toml"), "{said}");
-    assert_eq!(elsewhere(&folder, &["init", "plans/new/a.toml", "--from", "hops"]).0, Some(0));
+    assert_eq!(run_in(&folder, &["init", "plans/new/a.toml", "--from", "hops"]).0, Some(0));
     assert_eq!(std::fs::read_dir(folder.path().join("plans/new")).expect("it is there").count(), 1);
-    assert_eq!(elsewhere(&folder, &["check", "plans/new/a.toml"]).0, Some(0));
+    assert_eq!(run_in(&folder, &["check", "plans/new/a.toml"]).0, Some(0));
     assert_eq!(std::fs::read_dir(folder.path()).expect("it is there").count(), 2, "nothing else is left");
 }
 
 #[test]
-fn an_unknown_strategy_ends_with_2_and_a_suggestion() {
-    let (_folder, plan) = plan();
+fn unknown_strategy_exits_2_with_a_suggestion() {
+    let (_folder, plan) = temp_scenario();
     let ended = output(&["run", &plan, "--strategy", "kops-1.51"]);
     assert_eq!(ended.status.code(), Some(2));
     let said = text(&ended.stderr);
@@ -279,8 +281,8 @@ fn every_listed_strategy_can_be_shown() {
 }
 
 #[test]
-fn every_command_with_a_result_can_say_it_in_json() {
-    let (_folder, plan) = plan();
+fn check_show_list_and_schema_support_json_output() {
+    let (_folder, plan) = temp_scenario();
     for (arguments, key) in
         [(&["check", &plan][..], "scenario"), (&["show", "kops"], "manual"), (&["list"], "laws"), (&["schema"], "type")]
     {
@@ -291,7 +293,7 @@ fn every_command_with_a_result_can_say_it_in_json() {
 }
 
 #[test]
-fn a_scenarios_opening_fits_into_80_columns() {
+fn scenario_description_fits_80_columns() {
     let mut command = rollproof(&["show", "book-ch18"]);
     let said = text(&command.current_dir(env!("CARGO_MANIFEST_DIR")).output().expect("the command starts").stdout);
     assert!(said.contains("Question: ") && said.contains("\n- Machines: "), "{said}");
@@ -299,8 +301,8 @@ fn a_scenarios_opening_fits_into_80_columns() {
 }
 
 #[test]
-fn an_output_folder_that_cannot_be_written_ends_with_5_and_names_it() {
-    let (folder, plan) = plan();
+fn unwritable_output_folder_exits_5_and_is_named() {
+    let (folder, plan) = temp_scenario();
     let file = folder.path().join("taken");
     std::fs::write(&file, "").expect("it can be written");
     let ended = output(&["run", &plan, "--out", &file.to_string_lossy()]);
@@ -310,7 +312,7 @@ fn an_output_folder_that_cannot_be_written_ends_with_5_and_names_it() {
 
 #[test]
 #[cfg(unix)]
-fn a_reader_that_goes_away_ends_it_quietly() {
+fn broken_pipe_exits_quietly() {
     for arguments in [&["list"][..], &["show", "kops"], &["--help"]] {
         let mut child =
             rollproof(arguments).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the command starts");
@@ -326,7 +328,7 @@ fn a_reader_that_goes_away_ends_it_quietly() {
 
 #[test]
 #[cfg(target_os = "linux")]
-fn a_result_that_does_not_reach_a_full_disk_ends_with_5() {
+fn writing_stdout_to_a_full_disk_exits_5() {
     let full = std::fs::OpenOptions::new().write(true).open("/dev/full").expect("Linux has it");
     let ended = rollproof(&["list"]).stdout(full).stderr(Stdio::piped()).output().expect("the command starts");
     assert_eq!(ended.status.code(), Some(5));
@@ -336,8 +338,8 @@ fn a_result_that_does_not_reach_a_full_disk_ends_with_5() {
 /// The run is long enough to interrupt: the upgrade starts after 20 hours, and every request is a separate event.
 #[test]
 #[cfg(unix)]
-fn an_interrupted_run_ends_with_130_and_leaves_nothing_half_written() {
-    let (folder, plan) = plan();
+fn interrupted_run_exits_130_and_leaves_no_partial_output() {
+    let (folder, plan) = temp_scenario();
     let (out, endless) = (
         folder.path().join("out"),
         "app.web.traffic.u={ from = \"pool:workers\", rps = 100000, mode = \"per-request\" }",
@@ -364,7 +366,7 @@ fn an_interrupted_run_ends_with_130_and_leaves_nothing_half_written() {
 }
 
 /// Writes a file of measured leader failover times and returns its path.
-fn measured(folder: &std::path::Path, name: &str, seconds: &[f64], params: &str) -> String {
+fn write_measurements(folder: &std::path::Path, name: &str, seconds: &[f64], params: &str) -> String {
     let line = |(rep, secs): (usize, &f64)| {
         format!(
             "{{\"experiment\":\"leasekill\",\"params\":{params},\"rep\":{rep},\"result\":{{\"failover_secs\":{secs}}}}}\n"
@@ -376,19 +378,19 @@ fn measured(folder: &std::path::Path, name: &str, seconds: &[f64], params: &str)
 }
 
 #[test]
-fn measurements_of_ones_own_are_compared_and_the_exit_code_says_whether_they_fit() {
+fn fidelity_exit_code_says_whether_user_measurements_fit() {
     let folder = tempfile::tempdir().expect("there is room");
     let out = folder.path().join("out").to_string_lossy().into_owned();
     let compare = |file: &str, more: &[&str]| {
         output(&[&["fidelity", "--measured", file, "--seeds", "100", "--out", &out], more].concat())
     };
     let seconds = [15.4, 17.4, 15.5, 14.5];
-    let fits = compare(&measured(folder.path(), "own.jsonl", &seconds, "{\"what\":\"scheduler\"}"), &[]);
+    let fits = compare(&write_measurements(folder.path(), "own.jsonl", &seconds, "{\"what\":\"scheduler\"}"), &[]);
     assert_eq!(fits.status.code(), Some(0), "{}{}", text(&fits.stdout), text(&fits.stderr));
     let tripled = seconds.map(|secs| secs * 3.0);
-    let late = compare(&measured(folder.path(), "late.jsonl", &tripled, "{}"), &["--quiet"]);
+    let late = compare(&write_measurements(folder.path(), "late.jsonl", &tripled, "{}"), &["--quiet"]);
     assert_eq!((late.status.code(), text(&late.stdout).contains("DOES NOT FIT")), (Some(1), true));
-    let bad = compare(&measured(folder.path(), "bad.jsonl", &seconds, "{\"wat\":1}"), &[]);
+    let bad = compare(&write_measurements(folder.path(), "bad.jsonl", &seconds, "{\"wat\":1}"), &[]);
     let told = text(&bad.stderr);
     assert!(bad.status.code() == Some(2) && bad.stdout.is_empty(), "{told}");
     assert!(told.contains("bad.jsonl:4") && told.contains("did you mean `what`?"), "{told}");
@@ -396,7 +398,7 @@ fn measurements_of_ones_own_are_compared_and_the_exit_code_says_whether_they_fit
 }
 
 #[test]
-fn a_comparison_is_the_same_to_the_byte_twice_and_for_any_number_of_threads() {
+fn fidelity_output_is_identical_across_runs_and_thread_counts() {
     let folder = tempfile::tempdir().expect("there is room");
     let run = |name: &str, jobs: &str| {
         let out = folder.path().join(name).to_string_lossy().into_owned();

@@ -36,24 +36,24 @@ traffic.users = { from = "pool:clients", rps = 5 }
 /// The fewest seeds that give a 95% confidence interval for a median.
 const SEEDS: u64 = 6;
 
-fn base(more: &str) -> Scenario {
+fn base_scenario(more: &str) -> Scenario {
     scenario::parse("shop.toml", &format!("{CLUSTER}{more}"), &[], None).unwrap_or_else(|refused| panic!("{refused}"))
 }
 
-fn expanded(base: &Scenario, strategies: &[&str], vary: &[&str]) -> Result<(Grid, Vec<Scenario>), Refused> {
+fn expand_grid(base: &Scenario, strategies: &[&str], vary: &[&str]) -> Result<(Grid, Vec<Scenario>), Refused> {
     let mut request = Request::default();
     request.strategies = strategies.iter().map(|&name| name.to_owned()).collect();
     request.vary = vary.iter().map(|&values| values.to_owned()).collect();
     grid::expand(base, &request)
 }
 
-fn compared(more: &str, strategies: &[&str], vary: &[&str], seeds: u64) -> Comparison {
+fn run_comparison(more: &str, strategies: &[&str], vary: &[&str], seeds: u64) -> Comparison {
     compared_with(more, strategies, vary, seeds, None)
 }
 
 fn compared_with(more: &str, strategies: &[&str], vary: &[&str], seeds: u64, risk: Option<&RiskOptions>) -> Comparison {
-    let base = base(more);
-    let (grid, plans) = expanded(&base, strategies, vary).unwrap_or_else(|refused| panic!("{refused}"));
+    let base = base_scenario(more);
+    let (grid, plans) = expand_grid(&base, strategies, vary).unwrap_or_else(|refused| panic!("{refused}"));
     let variants: Vec<Variant> =
         grid.cells.iter().zip(plans).map(|(cell, plan)| Variant { name: cell.name.clone(), plan }).collect();
     let (stop, journal) = (&AtomicBool::new(false), &mut NoJournal);
@@ -66,19 +66,20 @@ fn names(found: &Comparison) -> Vec<&str> {
 }
 
 /// The text report on one line.
-fn flat(found: &Comparison) -> String {
+fn one_line_report(found: &Comparison) -> String {
     compare_text::render(found, false).split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-fn refusal(more: &str, strategies: &[&str], vary: &[&str]) -> String {
-    expanded(&base(more), strategies, vary).map(drop).expect_err("the grid is invalid").to_string()
+fn grid_error(more: &str, strategies: &[&str], vary: &[&str]) -> String {
+    expand_grid(&base_scenario(more), strategies, vary).map(drop).expect_err("the grid is invalid").to_string()
 }
 
 #[test]
 fn a_grid_is_every_combination_and_equals_handwritten_scenarios() {
     let tables = "[[variant]]\nname = 'small'\n[[variant]]\nname = 'large'\nnode_pool.workers.count = 6\n\
                   app.'*'.pdb.min_available = 2\n";
-    let (grid, plans) = expanded(&base(tables), &["eks-managed", "eksctl"], &["app.*.pre_stop=0s,5s,9s"]).unwrap();
+    let (grid, plans) =
+        expand_grid(&base_scenario(tables), &["eks-managed", "eksctl"], &["app.*.pre_stop=0s,5s,9s"]).unwrap();
     assert_eq!(plans.len(), 12);
     assert_eq!(grid.cells[10].name, "large, eksctl, app.*.pre_stop=5s");
     assert_eq!(grid.cells[10].label, "large, eksctl, pre_stop=5s");
@@ -88,10 +89,10 @@ fn a_grid_is_every_combination_and_equals_handwritten_scenarios() {
 }
 
 #[test]
-fn a_variant_with_another_strategy_keeps_the_hops() {
+fn variant_with_another_strategy_keeps_intermediate_minor_versions() {
     let text = format!("{CLUSTER}[[variant]]\nname = 'k'\nstrategy = {{ name = 'karpenter-drift', budget = 2 }}\n");
     let hops = ["cluster.version.from=1.32.1", "strategy.hops=each-minor"].map(str::to_owned);
-    let (_, plans) = expanded(&scenario::parse("shop.toml", &text, &hops, None).unwrap(), &[], &[]).unwrap();
+    let (_, plans) = expand_grid(&scenario::parse("shop.toml", &text, &hops, None).unwrap(), &[], &[]).unwrap();
     assert_eq!((plans[0].strategy.name(), plans[0].strategy.goals.len()), ("karpenter-drift", 2));
 }
 
@@ -100,19 +101,19 @@ fn invalid_grids_are_refused_with_all_of_their_problems() {
     let values = (1..=17).map(|value| value.to_string()).collect::<Vec<_>>().join(",");
     let too_large = [format!("app.web.replicas={values}"), format!("node_pool.workers.count={values}")];
     assert!(
-        refusal("", &[], &[&too_large[0], &too_large[1]]).contains("17 x 17 variants, but a comparison is limited")
+        grid_error("", &[], &[&too_large[0], &too_large[1]]).contains("17 x 17 variants, but a comparison is limited")
     );
-    assert!(refusal("", &[], &["app.web.cpu=1,2", "app.web.cpu=3"]).contains("`app.web.cpu` is varied twice"));
-    assert!(refusal("", &["eksctl", "kops"], &["strategy.budget=1,2"]).contains("none of the compared strategies"));
+    assert!(grid_error("", &[], &["app.web.cpu=1,2", "app.web.cpu=3"]).contains("`app.web.cpu` is varied twice"));
+    assert!(grid_error("", &["eksctl", "kops"], &["strategy.budget=1,2"]).contains("none of the compared strategies"));
     let tables = "[[variant]]\nname = 'a'\nstrategy = { name = 'eksctl', budget = 1 }\n\
                   [[variant]]\nname = 'b'\napp.web.replicsa = 2\n";
-    let both = refusal(tables, &[], &[]);
+    let both = grid_error(tables, &[], &[]);
     assert!(
         both.contains("shop.toml:17:31") && both.contains("variant `a`: strategy `eksctl` has no setting"),
         "{both}"
     );
     assert!(both.contains("variant `b`: unknown key `replicsa`"), "{both}");
-    assert!(refusal(tables, &["kops", "kubeadm"], &[]).contains("variant `a` selects a strategy"));
+    assert!(grid_error(tables, &["kops", "kubeadm"], &[]).contains("variant `a` selects a strategy"));
     let twice = format!("{CLUSTER}[[variant]]\nname = 'a'\n[[variant]]\nname = 'a'\nstrategy = 'kosp'\n");
     let twice = scenario::parse("shop.toml", &twice, &[], None).map(drop).unwrap_err().to_string();
     assert!(twice.contains("duplicate variant name `a`") && twice.contains("did you mean `kops`?"), "{twice}");
@@ -122,18 +123,19 @@ fn invalid_grids_are_refused_with_all_of_their_problems() {
 fn portable_strategies_get_the_infrastructure_of_the_others() {
     for own in ["eks-managed", "gke-surge"] {
         let strategies = [own, "karpenter-drift", "blue-green-manual"];
-        let (_, plans) = expanded(&base(""), &strategies, &[]).unwrap();
+        let (_, plans) = expand_grid(&base_scenario(""), &strategies, &[]).unwrap();
         for plan in &plans {
             assert_eq!(plan.spec.pools, plans[0].spec.pools, "{own}");
             assert!(plan.spec.control_plane.managed);
         }
     }
-    assert_eq!(compared("", &["eks-managed", "karpenter-drift"], &[], 1).differences, []);
+    assert_eq!(run_comparison("", &["eks-managed", "karpenter-drift"], &[], 1).differences, []);
 }
 
 #[test]
 fn defaults_that_differ_and_ignored_settings_are_listed_but_varied_keys_are_not() {
-    let found = compared("", &["eks-managed", "gke-surge"], &["strategy.max_surge=2", "app.web.grace=30s,40s"], 1);
+    let found =
+        run_comparison("", &["eks-managed", "gke-surge"], &["strategy.max_surge=2", "app.web.grace=30s,40s"], 1);
     let difference = |key: &str| found.differences.iter().find(|difference| difference.key == key);
     assert_eq!(
         difference("node_pool.*.machine.preset").unwrap().message,
@@ -142,25 +144,29 @@ fn defaults_that_differ_and_ignored_settings_are_listed_but_varied_keys_are_not(
     assert!(difference("node_pool.*.machine.boot").is_some() && difference("app.web.grace").is_none());
     let ignored = difference("strategy.max_surge").unwrap();
     assert_eq!((ignored.kind, ignored.message.as_str()), (DifferenceKind::Ignored, "ignored by eks-managed"));
-    let same_nodes = compared("", &["eks-managed", "gke-surge"], &["node_pool.*.machine=gce"], 1);
+    let same_nodes = run_comparison("", &["eks-managed", "gke-surge"], &["node_pool.*.machine=gce"], 1);
     assert!(same_nodes.differences.iter().all(|difference| !difference.key.contains("machine")));
 }
 
 #[test]
 fn a_variant_that_finishes_before_its_fault_does_not_win() {
     let fault = "[[fault]]\nkind = 'bad-image'\ntarget = 'workers'\nat = '35m'\nlasting = 'never'\n";
-    let found = compared(fault, &[], &["strategy.start=1m,30m", "strategy.max_unavailable=4"], SEEDS);
+    let found = run_comparison(fault, &[], &["strategy.start=1m,30m", "strategy.max_unavailable=4"], SEEDS);
     let [early, late] = &found.rows[..] else { panic!("two variants") };
     assert_eq!((early.completed, early.faults_fired, late.completed, late.faults_fired), (SEEDS, 0, 0, SEEDS));
     assert_eq!((&found.winner, found.no_winner), (&None, Some(NoWinner::FaultMissed)));
-    assert!(flat(&found).contains("A fault did not fire during the upgrade in start=1m"), "{}", flat(&found));
+    assert!(
+        one_line_report(&found).contains("A fault did not fire during the upgrade in start=1m"),
+        "{}",
+        one_line_report(&found)
+    );
 }
 
 #[test]
 fn an_upgrade_that_never_completes_has_no_duration_and_does_not_win() {
     let more = "[objective]\ncompletion = 'may-stop-safely'\n\
                 [[fault]]\nkind = 'bad-image'\ntarget = 'workers'\nat = '0s'\nlasting = 'never'\n";
-    let found = compared(more, &["eks-managed", "blue-green-manual"], &[], 2);
+    let found = run_comparison(more, &["eks-managed", "blue-green-manual"], &[], 2);
     assert_eq!(found.no_winner, Some(NoWinner::NotCompleted));
     let stalled = found.rows.iter().find(|row| row.name == "blue-green-manual").unwrap();
     let state = stalled.final_state.as_ref().unwrap();
@@ -173,21 +179,21 @@ fn an_upgrade_that_never_completes_has_no_duration_and_does_not_win() {
 
 #[test]
 fn a_strategy_that_changes_no_version_does_not_beat_an_upgrade() {
-    let found = compared("", &["none", "eks-managed"], &[], SEEDS);
+    let found = run_comparison("", &["none", "eks-managed"], &[], SEEDS);
     assert_eq!((names(&found), found.winner.as_deref()), (vec!["eks-managed", "none"], Some("eks-managed")));
 }
 
 #[test]
 fn a_later_criterion_decides_if_an_earlier_one_is_not_significant() {
     // Six failures in six seeds are not significant after the correction for three pairs, but the time at risk is.
-    let found = compared("", &[], &["app.web.pre_stop=0s,10s,25s"], SEEDS);
-    assert!(found.rows[2].refuted == SEEDS && found.pairs[1].p > 0.05, "{}", flat(&found));
-    assert_eq!(found.winner.as_deref(), Some("app.web.pre_stop=10s"), "{}", flat(&found));
+    let found = run_comparison("", &[], &["app.web.pre_stop=0s,10s,25s"], SEEDS);
+    assert!(found.rows[2].refuted == SEEDS && found.pairs[1].p > 0.05, "{}", one_line_report(&found));
+    assert_eq!(found.winner.as_deref(), Some("app.web.pre_stop=10s"), "{}", one_line_report(&found));
 }
 
 #[test]
 fn windows_and_cost_follow_from_the_objective_and_the_price() {
-    let found = compared("[objective]\nmax_duration = '10m'\n", &[], &["strategy.max_unavailable=1,4"], 2);
+    let found = run_comparison("[objective]\nmax_duration = '10m'\n", &[], &["strategy.max_unavailable=1,4"], 2);
     for row in &found.rows {
         assert_eq!(row.maintenance_windows, Some((row.seconds.high / 600.0).ceil() as u64));
         assert!(row.extra_node_hours > 0.0 && (row.extra_cost.unwrap() - 2.0 * row.extra_node_hours).abs() < 1e-9);
@@ -207,9 +213,9 @@ fn any_variant() -> impl Strategy<Value = String> {
     })
 }
 
-fn of_tables<'v>(variants: impl Iterator<Item = (usize, &'v String)>, seeds: u64) -> Comparison {
+fn compare_variants<'v>(variants: impl Iterator<Item = (usize, &'v String)>, seeds: u64) -> Comparison {
     let tables: String = variants.map(|(index, keys)| format!("[[variant]]\nname = 'v{index}'\n{keys}")).collect();
-    compared(&format!("[objective]\ncompletion = 'may-stop-safely'\n{tables}"), &[], &[], seeds)
+    run_comparison(&format!("[objective]\ncompletion = 'may-stop-safely'\n{tables}"), &[], &[], seeds)
 }
 
 fn for_all<S: Strategy>(cases: u32, values: S, test: impl Fn(S::Value)) {
@@ -225,7 +231,7 @@ fn for_all<S: Strategy>(cases: u32, values: S, test: impl Fn(S::Value)) {
 #[test]
 fn a_variant_compared_with_itself_is_a_tie() {
     for_all(8, any_variant(), |keys| {
-        let found = of_tables([&keys, &keys].into_iter().enumerate(), SEEDS);
+        let found = compare_variants([&keys, &keys].into_iter().enumerate(), SEEDS);
         let [tie] = &found.ties[..] else { panic!("{:?}", found.ties) };
         assert!(found.winner.is_none() && tie.ranked_by.is_none() && tie.differs.is_empty(), "{tie:?}");
         assert_eq!(found.differences, []);
@@ -242,8 +248,8 @@ fn reordering_variants_changes_no_figure() {
             (result["factors"], result["scenario"]) = (Value::Null, Value::Null);
             result
         };
-        let shuffled = of_tables(order.iter().map(|&index: &usize| (index, &variants[index])), 2);
-        assert_eq!(figures(shuffled), figures(of_tables(variants.iter().enumerate(), 2)));
+        let shuffled = compare_variants(order.iter().map(|&index: &usize| (index, &variants[index])), 2);
+        assert_eq!(figures(shuffled), figures(compare_variants(variants.iter().enumerate(), 2)));
     });
 }
 
@@ -251,11 +257,11 @@ fn reordering_variants_changes_no_figure() {
 fn an_unfinished_upgrade_never_outranks_a_finished_one_that_meets_the_objectives() {
     let mixed = std::cell::Cell::new(0);
     for_all(12, prop::collection::vec(any_variant(), 4), |variants| {
-        let found = of_tables(variants.iter().enumerate(), 2);
+        let found = compare_variants(variants.iter().enumerate(), 2);
         let last_finished = found.rows.iter().rposition(|row| row.completed == 2 && row.holds == 2);
         if let (Some(finished), Some(unfinished)) = (last_finished, found.rows.iter().position(|row| row.completed < 2))
         {
-            assert!(finished < unfinished, "{}", flat(&found));
+            assert!(finished < unfinished, "{}", one_line_report(&found));
             mixed.set(mixed.get() + 1);
         }
     });
@@ -265,7 +271,7 @@ fn an_unfinished_upgrade_never_outranks_a_finished_one_that_meets_the_objectives
 #[test]
 fn each_row_equals_runs_of_its_scenario() {
     for_all(8, prop::collection::vec(any_variant(), 2), |variants| {
-        for row in of_tables(variants.iter().enumerate(), 3).rows {
+        for row in compare_variants(variants.iter().enumerate(), 3).rows {
             let plan = scenario::parse("row.toml", &row.document, &[], None).expect("a row's scenario is valid");
             let runs = [1, 2, 3].map(|seed| plan.run(seed).expect("it runs"));
             let median = |of: fn(&rollproof::sim::Outcome) -> f64| {
@@ -286,15 +292,15 @@ fn each_row_equals_runs_of_its_scenario() {
 }
 
 #[test]
-fn names_stay_text_in_every_report() {
+fn variant_names_are_escaped_in_every_report() {
     let tables = "[[variant]]\nname = \"=<script>|*a*\\u001b\"\n[[variant]]\nname = '</svg>'\n";
-    let found = compared(tables, &[], &["app.web.replicas=2,3"], 1);
+    let found = run_comparison(tables, &[], &["app.web.replicas=2,3"], 1);
     let render = |format: &str| (compare_formats::find(format).unwrap().render)(&found).unwrap();
     let (html, markdown, csv) = (render("html"), render("markdown"), render("csv-seeds"));
     assert!(!html.contains("<script") && html.matches("</svg>").count() == 2, "the cost chart and the heat map");
     assert!(!markdown.contains("<script") && markdown.contains("&lt;script&gt;\\|\\*a\\*"), "{markdown}");
     assert!(csv.lines().count() == 5 && csv.contains("'=<script>"), "{csv}");
-    assert!([html, markdown, csv, flat(&found)].iter().all(|text| !text.contains('\u{1b}')));
+    assert!([html, markdown, csv, one_line_report(&found)].iter().all(|text| !text.contains('\u{1b}')));
 }
 
 /// Runs the command in `home` and returns the directory of its result.
@@ -336,12 +342,16 @@ fn with_one_fault_a_slower_variant_without_flaws_wins() {
     risk.proof.laws = Some(vec!["etcd-quorum"]);
     let vary = ["cluster.control_plane.replicas=3,5"];
     let winner = |found: &Comparison| found.winner.clone().unwrap_or_default();
-    assert_eq!(winner(&compared("", &["kops"], &vary, SEEDS)), "kops, cluster.control_plane.replicas=3");
+    assert_eq!(winner(&run_comparison("", &["kops"], &vary, SEEDS)), "kops, cluster.control_plane.replicas=3");
 
     let found = compared_with("", &["kops"], &vary, SEEDS, Some(&risk));
     assert_eq!(winner(&found), "kops, cluster.control_plane.replicas=5");
     assert_eq!(found.lead.unwrap().figure, Figure::FlawChance);
-    assert!(flat(&found).contains("flaw: etcd loses quorum after a control-plane fault"), "{}", flat(&found));
+    assert!(
+        one_line_report(&found).contains("flaw: etcd loses quorum after a control-plane fault"),
+        "{}",
+        one_line_report(&found)
+    );
 
     // No requested fault has a target, so nothing is known about the risk.
     risk.proof.kinds = ask::kinds(&["webhook-backend-down".to_owned()]).unwrap();

@@ -153,7 +153,7 @@ fn config_map() -> Value {
 }
 
 /// The locations of the import's warnings that have this code.
-fn warned(imported: &Value, code: &str) -> Vec<String> {
+fn warning_locations(imported: &Value, code: &str) -> Vec<String> {
     let messages = imported["messages"].as_array().unwrap().iter().filter(|message| message["code"] == code);
     messages.map(|message| message["place"].as_str().unwrap().to_owned()).collect()
 }
@@ -273,8 +273,8 @@ fn a_denied_kind_is_reported_if_it_could_change_the_verdict() {
     sandbox.deny("nodes");
 
     let finished = sandbox.run("import --context prod -o json");
-    assert_eq!(warned(&finished.json(), "E0320"), ["Node", "Database.example.com", "Site.example.com"]);
-    assert_eq!(warned(&finished.json(), "E0321"), ["Record.example.com"]);
+    assert_eq!(warning_locations(&finished.json(), "E0320"), ["Node", "Database.example.com", "Site.example.com"]);
+    assert_eq!(warning_locations(&finished.json(), "E0321"), ["Record.example.com"]);
     let rules = "rules:\n- apiGroups: [\"\"]\n  resources: [\"nodes\"]\n  verbs: [\"list\"]\n\
                  - apiGroups: [\"example.com\"]\n  resources: [\"databases\",\"sites\"]\n  verbs: [\"list\"]\n---\n";
     assert_eq!(finished.stderr.matches(rules).count(), 1, "{}", finished.stderr);
@@ -282,7 +282,7 @@ fn a_denied_kind_is_reported_if_it_could_change_the_verdict() {
 
     fs::remove_file(sandbox.path("cluster/openapi.json")).unwrap();
     let without_schemas = sandbox.run("import --context prod -o json").json();
-    assert!(warned(&without_schemas, "E0320").contains(&"Record.example.com".to_owned()));
+    assert!(warning_locations(&without_schemas, "E0320").contains(&"Record.example.com".to_owned()));
 }
 
 #[test]
@@ -300,7 +300,7 @@ fn a_broken_extension_is_reported_and_the_rest_of_the_cluster_is_read() {
          discovery: apps.example.org/v1, metrics.k8s.io/v1beta1: the server is currently unable to handle the request\n",
     );
     let finished = sandbox.run("import --context prod -o json");
-    assert_eq!(warned(&finished.json(), "E0320"), ["Database.example.com", "apps.example.org"]);
+    assert_eq!(warning_locations(&finished.json(), "E0320"), ["Database.example.com", "apps.example.org"]);
     assert!(finished.stderr.contains("1  Record") && !finished.stderr.contains("ClusterRole"), "{}", finished.stderr);
 }
 

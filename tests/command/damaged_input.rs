@@ -70,19 +70,19 @@ const BLOCKING_PDB_JSON: &str = r#"{
 
 const SEEDS: u64 = 160;
 
-struct Ended {
+struct CommandOutput {
     code: Option<i32>,
     /// Standard output followed by standard error.
     text: String,
 }
 
-fn rollproof(folder: &Path, words: &[&str]) -> Ended {
+fn rollproof(folder: &Path, words: &[&str]) -> CommandOutput {
     let output = common::rollproof().args(words).current_dir(folder).stdin(Stdio::null()).output().expect("it starts");
     let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    Ended { code: output.status.code(), text }
+    CommandOutput { code: output.status.code(), text }
 }
 
-fn folder(files: &[(&str, &str)]) -> tempfile::TempDir {
+fn temp_dir_with(files: &[(&str, &str)]) -> tempfile::TempDir {
     let folder = tempfile::tempdir().expect("a temporary directory");
     for (name, text) in files {
         fs::write(folder.path().join(name), text).expect("a writable directory");
@@ -90,8 +90,8 @@ fn folder(files: &[(&str, &str)]) -> tempfile::TempDir {
     folder
 }
 
-fn run(files: &[(&str, &str)]) -> Ended {
-    rollproof(folder(files).path(), &["run", ".", "--no-out"])
+fn run(files: &[(&str, &str)]) -> CommandOutput {
+    rollproof(temp_dir_with(files).path(), &["run", ".", "--no-out"])
 }
 
 /// Damages the PodDisruptionBudget in a way that its text reveals.
@@ -138,7 +138,7 @@ fn detectable_damage_to_a_refuted_manifest_set_never_holds() {
 
 #[test]
 fn an_unapplied_patch_directory_does_not_change_the_verdict() {
-    let files = folder(&[("app.yaml", &APP.replace("replicas: 3", "replicas: 1")), ("pdb.yaml", BLOCKING_PDB)]);
+    let files = temp_dir_with(&[("app.yaml", &APP.replace("replicas: 3", "replicas: 1")), ("pdb.yaml", BLOCKING_PDB)]);
     let advised = rollproof(files.path(), &["advise", ".", "--seeds", "1", "--patch", "fix"]);
     assert!(files.path().join("fix/kustomization.yaml").exists(), "{}", advised.text);
     let ended = rollproof(files.path(), &["run", ".", "--no-out"]);
@@ -148,7 +148,7 @@ fn an_unapplied_patch_directory_does_not_change_the_verdict() {
 #[test]
 fn a_path_through_a_missing_directory_does_not_overwrite_a_file() {
     let mine = ["mine.toml", "kustomization.yaml", "plan.toml"];
-    let files = folder(&[("app.yaml", APP), (mine[0], "mine"), (mine[1], "mine"), (mine[2], "mine")]);
+    let files = temp_dir_with(&[("app.yaml", APP), (mine[0], "mine"), (mine[1], "mine"), (mine[2], "mine")]);
     for words in [
         &["init", "new/../mine.toml"][..],
         &["advise", "app.yaml", "--apply", "new/../mine.toml"],
@@ -164,11 +164,12 @@ fn a_path_through_a_missing_directory_does_not_overwrite_a_file() {
 
 #[test]
 fn a_file_that_is_not_a_scenario_is_never_quoted() {
-    let files = folder(&[("prod.env", "PASSWORD=hunter2\n"), ("a.tfvars", "name = \"a\"\ncluster = \"hunter2\"\n")]);
+    let files =
+        temp_dir_with(&[("prod.env", "PASSWORD=hunter2\n"), ("a.tfvars", "name = \"a\"\ncluster = \"hunter2\"\n")]);
     fs::write(files.path().join("latin1.env"), b"PASSWORD=hunter2\xe4\n").expect("a writable directory");
     for file in ["prod.env", "a.tfvars", "latin1.env"] {
         for words in [&["run", file, "--no-out"][..], &["check", file, "-o", "json"]] {
-            let Ended { code, text } = rollproof(files.path(), words);
+            let CommandOutput { code, text } = rollproof(files.path(), words);
             assert!(code == Some(2) && text.contains("not a scenario") && !text.contains("hunter2"), "{text}");
         }
     }
@@ -178,7 +179,7 @@ fn a_file_that_is_not_a_scenario_is_never_quoted() {
 #[cfg(unix)]
 fn control_characters_in_file_names_are_escaped_in_json_and_junit() {
     let name = "a\u{9b}\u{202e}\nb.yaml";
-    let files = folder(&[(name, APP)]);
+    let files = temp_dir_with(&[(name, APP)]);
     let json = rollproof(files.path(), &["import", name, "-o", "json"]).text;
     assert_eq!(rollproof(files.path(), &["run", name, "--out", "out", "--write", "junit"]).code, Some(0));
     let subdirectory = |path: &Path| {

@@ -7,7 +7,7 @@ use std::process::Command;
 use serde_json::Value as Json;
 
 /// An unnamed scenario that loses requests while its single pod is rescheduled.
-const PLAN: &str = r#"
+const SINGLE_REPLICA: &str = r#"
 schema = 1
 [cluster]
 version = { from = "1.14.10", to = "1.15.7" }
@@ -37,14 +37,14 @@ fn rollproof(home: &Path, arguments: &[&str]) -> (Option<i32>, String, String) {
     (ran.status.code(), text(&ran.stdout), text(&ran.stderr))
 }
 
-fn home(name: &str, text: &str) -> tempfile::TempDir {
+fn temp_dir_with(name: &str, text: &str) -> tempfile::TempDir {
     let home = tempfile::tempdir().expect("there is room");
     fs::write(home.path().join(name), text).expect("it can be written");
     home
 }
 
 /// The result folder of the only run or proof under `out`.
-fn written(home: &Path) -> PathBuf {
+fn result_folder(home: &Path) -> PathBuf {
     let folders = |path: &Path| -> Vec<PathBuf> {
         let entries = fs::read_dir(path).expect("it is there").flatten().map(|entry| entry.path());
         entries.filter(|path| path.is_dir()).collect()
@@ -53,13 +53,13 @@ fn written(home: &Path) -> PathBuf {
 }
 
 #[test]
-fn a_file_of_any_name_can_be_proved_and_what_is_written_reads_back() {
+fn proof_outputs_are_valid_for_any_scenario_file_name() {
     for file in ["my_plan.toml", "Upgrade_1.31.toml", "Umzug \u{fc}ber Nacht.toml"] {
-        let home = home(file, PLAN);
+        let home = temp_dir_with(file, SINGLE_REPLICA);
         let (code, shown, said) =
             rollproof(home.path(), &["prove", file, "--faults", "0", "--seeds", "5", "--out", "out"]);
         assert_eq!(code, Some(1), "{file}: {shown}{said}");
-        let folder = written(home.path());
+        let folder = result_folder(home.path());
         for (command, kept) in
             [("check", "scenario.toml"), ("check", "counterexample.toml"), ("verify", "certificate.json")]
         {
@@ -70,10 +70,10 @@ fn a_file_of_any_name_can_be_proved_and_what_is_written_reads_back() {
 }
 
 #[test]
-fn the_command_in_a_report_makes_the_run_again_in_its_folder() {
-    let home = home("plan.toml", PLAN);
+fn command_in_report_file_reproduces_the_run() {
+    let home = temp_dir_with("plan.toml", SINGLE_REPLICA);
     rollproof(home.path(), &["run", "plan.toml", "--set", "app.web.grace=45s", "--seed", "3", "--out", "out"]);
-    let folder = written(home.path());
+    let folder = result_folder(home.path());
     let digest = |folder: &Path| {
         let result: Json =
             serde_json::from_str(&fs::read_to_string(folder.join("result.json")).expect("it is there")).expect("JSON");
@@ -83,11 +83,11 @@ fn the_command_in_a_report_makes_the_run_again_in_its_folder() {
     let again = report.lines().last().and_then(|line| line.strip_prefix("reproduce, in this folder: rollproof "));
     let words: Vec<&str> = again.expect("it ends in a command").split(' ').collect();
     assert_eq!(rollproof(&folder, &[&words[..], &["--out", "out"]].concat()).0, Some(1));
-    assert_eq!(digest(&written(&folder)), digest(&folder));
+    assert_eq!(digest(&result_folder(&folder)), digest(&folder));
 }
 
 /// Five measurements of kube-scheduler failover as JSON lines, with this result key and host load.
-fn measured(key: &str, load: f64) -> String {
+fn failover_measurements(key: &str, load: f64) -> String {
     let line = |secs: f64| {
         format!(
             "{{\"experiment\":\"leasekill\",\"params\":{{\"what\":\"scheduler\"}},\"loadavg\":{load},\"result\":{{\"{key}\":{secs}}}}}\n"
@@ -97,32 +97,32 @@ fn measured(key: &str, load: f64) -> String {
 }
 
 #[test]
-fn measurements_of_which_none_is_judged_do_not_fit_and_a_misspelt_result_is_named() {
+fn fidelity_reports_excluded_measurements_and_misspelt_keys() {
     let ask = |text: &str| {
-        let home = home("own.jsonl", text);
+        let home = temp_dir_with("own.jsonl", text);
         rollproof(home.path(), &["fidelity", "--measured", "own.jsonl", "--seeds", "40", "--out", "out"])
     };
-    let (code, shown, _) = ask(&measured("failover_secs", 9.0));
+    let (code, shown, _) = ask(&failover_measurements("failover_secs", 9.0));
     assert!(
         code == Some(3) && shown.starts_with("? UNDECIDED: no measurements could be compared with the simulation\n"),
         "{shown}"
     );
     assert!(shown.contains("excluded because the host was busy"), "{shown}");
-    let (code, _, said) = ask(&measured("failover_sec", 1.0));
+    let (code, _, said) = ask(&failover_measurements("failover_sec", 1.0));
     assert!(code == Some(2) && said.contains("did you mean `failover_secs`?"), "{said}");
-    let (code, _, said) = ask(&measured("seconds", 1.0));
+    let (code, _, said) = ask(&failover_measurements("seconds", 1.0));
     assert!(code == Some(2) && said.contains("include at least one of these keys: failover_secs"), "{said}");
-    let misspelt = measured("failover_secs", 1.0).replacen("leasekill", "LeaseKill", 1);
+    let misspelt = failover_measurements("failover_secs", 1.0).replacen("leasekill", "LeaseKill", 1);
     let (code, _, said) = ask(&misspelt);
     assert!(code == Some(2) && said.contains("own.jsonl:1") && said.contains("did you mean \"leasekill\"?"), "{said}");
-    let plain = ask(&measured("failover_secs", 1.0));
+    let plain = ask(&failover_measurements("failover_secs", 1.0));
     assert_eq!(plain.0, Some(0), "{plain:?}");
-    assert_eq!(ask(&format!("\u{feff}{}", measured("failover_secs", 1.0))), plain);
+    assert_eq!(ask(&format!("\u{feff}{}", failover_measurements("failover_secs", 1.0))), plain);
 }
 
 #[test]
-fn programs_read_what_is_wrong_with_a_scenario_as_json() {
-    let home = home("plan.toml", &PLAN.replace("replicas", "replicsa"));
+fn scenario_errors_are_available_as_json() {
+    let home = temp_dir_with("plan.toml", &SINGLE_REPLICA.replace("replicas", "replicsa"));
     for command in ["check", "run", "prove"] {
         let (code, shown, said) = rollproof(home.path(), &[command, "plan.toml", "-o", "json"]);
         let told: Json = serde_json::from_str(&shown).expect("JSON stands on stdout");
@@ -134,7 +134,8 @@ fn programs_read_what_is_wrong_with_a_scenario_as_json() {
         );
         assert_eq!((&problem["code"], &problem["help"]), (&"E0204".into(), &"did you mean `replicas`?".into()));
     }
-    fs::write(home.path().join("plan.toml"), PLAN.replace("replicas = 1", "replicas = 1\ncpu = 1")).expect("room");
+    fs::write(home.path().join("plan.toml"), SINGLE_REPLICA.replace("replicas = 1", "replicas = 1\ncpu = 1"))
+        .expect("room");
     let (code, shown, _) = rollproof(home.path(), &["check", "plan.toml", "-o", "json"]);
     let told: Json = serde_json::from_str(&shown).expect("JSON stands on stdout");
     assert_eq!(
@@ -144,9 +145,9 @@ fn programs_read_what_is_wrong_with_a_scenario_as_json() {
 }
 
 #[test]
-fn files_as_people_write_them_are_read_or_refused_with_the_cause() {
+fn common_scenario_mistakes_are_tolerated_or_explained() {
     let ask = |from: &str, to: &str| {
-        let home = home("plan.toml", &PLAN.replace(from, to));
+        let home = temp_dir_with("plan.toml", &SINGLE_REPLICA.replace(from, to));
         rollproof(home.path(), &["run", "plan.toml", "--no-out"])
     };
     let (code, shown, _) = ask("to = \"1.15.7\"", "to = \"v1.15\"");
@@ -163,10 +164,10 @@ fn files_as_people_write_them_are_read_or_refused_with_the_cause() {
 
 /// A fault that never fired must be reported, because the verdict says nothing about it.
 #[test]
-fn a_fault_whose_moment_never_comes_is_told() {
-    let fault = |at: &str| format!("{PLAN}\n[[fault]]\nkind = \"api-cut\"\nat = \"{at}\"\n");
+fn fault_that_is_never_injected_is_reported() {
+    let fault = |at: &str| format!("{SINGLE_REPLICA}\n[[fault]]\nkind = \"api-cut\"\nat = \"{at}\"\n");
     let ask = |at: &str| {
-        let home = home("plan.toml", &fault(at));
+        let home = temp_dir_with("plan.toml", &fault(at));
         rollproof(home.path(), &["run", "plan.toml", "--no-out"]).1
     };
     let missed = ask("20h");
@@ -175,8 +176,8 @@ fn a_fault_whose_moment_never_comes_is_told() {
 }
 
 #[test]
-fn shells_and_man_learn_every_command() {
-    let home = home("plan.toml", PLAN);
+fn shell_completions_and_man_pages_cover_the_subcommands() {
+    let home = temp_dir_with("plan.toml", SINGLE_REPLICA);
     for shell in ["bash", "zsh", "fish", "powershell", "elvish"] {
         let (code, script, _) = rollproof(home.path(), &["completions", shell]);
         assert!(code == Some(0) && script.contains("fidelity") && script.contains("time-budget"), "{shell}");
@@ -190,8 +191,8 @@ fn shells_and_man_learn_every_command() {
 }
 
 #[test]
-fn a_run_can_leave_nothing_behind() {
-    let home = home("plan.toml", PLAN);
+fn no_out_flag_writes_no_files() {
+    let home = temp_dir_with("plan.toml", SINGLE_REPLICA);
     let (code, shown, said) = rollproof(home.path(), &["run", "plan.toml", "--no-out"]);
     assert!(
         code == Some(1) && shown.ends_with("\nreproduce: rollproof run plan.toml --seed 1\n") && said.is_empty(),
@@ -201,8 +202,8 @@ fn a_run_can_leave_nothing_behind() {
 }
 
 #[test]
-fn a_result_that_cannot_be_kept_is_shown_all_the_same() {
-    let home = home("plan.toml", PLAN);
+fn result_is_printed_even_if_it_cannot_be_saved() {
+    let home = temp_dir_with("plan.toml", SINGLE_REPLICA);
     fs::write(home.path().join("out"), "a file").expect("room");
     for command in ["run", "prove"] {
         let (code, shown, said) = rollproof(home.path(), &[command, "plan.toml", "--out", "out"]);
@@ -221,8 +222,8 @@ fn a_result_that_cannot_be_kept_is_shown_all_the_same() {
 
 /// Without a time budget, this proof would run for days.
 #[test]
-fn a_proof_ends_with_its_time_and_what_is_accepted_of_it_is_marked_as_unfinished() {
-    let home = home("plan.toml", PLAN);
+fn time_budget_stops_a_proof_and_marks_its_baseline_unfinished() {
+    let home = temp_dir_with("plan.toml", SINGLE_REPLICA);
     let endless = "prove book-ch18 --seeds 1000000000 --bound 0.00000001 --time-budget 300ms";
     let words = format!("{endless} --baseline base.json --update-baseline");
     let (_, shown, said) = rollproof(home.path(), &words.split(' ').collect::<Vec<_>>());
@@ -233,11 +234,13 @@ fn a_proof_ends_with_its_time_and_what_is_accepted_of_it_is_marked_as_unfinished
 
 /// Each node has two CPUs and 4 GiB, so whether the pods fit shows how their quantities were parsed.
 #[test]
-fn amounts_mean_what_they_mean_to_kubernetes() {
+fn resource_quantities_are_parsed_as_in_kubernetes() {
     let fits = |resources: &str| {
         let node = "count = 2\ncpu = \"2\"\nmemory = \"4Gi\"";
-        let plan = PLAN.replacen("count = 2", node, 1).replace("replicas = 1", &format!("replicas = 4\n{resources}"));
-        let home = home("plan.toml", &plan);
+        let plan = SINGLE_REPLICA
+            .replacen("count = 2", node, 1)
+            .replace("replicas = 1", &format!("replicas = 4\n{resources}"));
+        let home = temp_dir_with("plan.toml", &plan);
         let (code, shown, said) = rollproof(home.path(), &["run", "plan.toml", "--no-out"]);
         assert!(code == Some(1) || said.contains("can be scheduled"), "{resources}: {shown}{said}");
         code == Some(1)
@@ -252,9 +255,9 @@ fn amounts_mean_what_they_mean_to_kubernetes() {
 
 /// A user who forgot to add traffic must not read HOLDS as "no requests are lost".
 #[test]
-fn a_plan_without_clients_says_that_nobody_asks() {
-    let (apps, _) = PLAN.split_once("[[node_pool]]\nname = \"clients\"").expect("it is there");
-    let home = home("plan.toml", &format!("{apps}[strategy]\nname = \"kops-1.15\"\n"));
+fn scenario_without_traffic_warns_that_request_loss_is_untested() {
+    let (apps, _) = SINGLE_REPLICA.split_once("[[node_pool]]\nname = \"clients\"").expect("it is there");
+    let home = temp_dir_with("plan.toml", &format!("{apps}[strategy]\nname = \"kops-1.15\"\n"));
     let (code, shown, _) = rollproof(home.path(), &["run", "plan.toml", "--no-out"]);
     assert!(
         code == Some(0) && shown.contains("→ The scenario sends no requests, so this run cannot detect request loss."),

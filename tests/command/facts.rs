@@ -39,7 +39,7 @@ spec:
 }
 
 /// Manifests of two workloads, where `web` calls `cart`.
-fn shop() -> String {
+fn shop_manifests() -> String {
     workload("Deployment", "web", "env: [{name: CART_ADDR, value: 'cart:80'}]") + &workload("Deployment", "cart", "")
 }
 
@@ -65,7 +65,7 @@ fn group<'p>(plan: &'p Scenario, name: &str) -> Option<&'p GroupSpec> {
 }
 
 /// The subjects of a topic in `[assumed]`.
-fn assumed(plan: &Scenario, topic: &str) -> Vec<String> {
+fn assumption_subjects(plan: &Scenario, topic: &str) -> Vec<String> {
     let root: toml::Table = scenario::document(plan).parse().expect("valid TOML");
     let entries = root["assumed"].get(topic).and_then(toml::Value::as_array).into_iter().flatten();
     let names = entries.flat_map(|entry| entry["of"].as_array().expect("an array"));
@@ -102,11 +102,11 @@ impl Project {
 fn a_fact_replaces_only_its_own_assumption() {
     let facts = "[workload.\"shop/web\"]\nrps = 250\nstart_up = \"40s\"\n\
                  [workload.\"shop/cart\"]\non_sigterm = \"drain\"\nconnections = \"keep-alive\"\nretries = 2\n";
-    let plan = plan(&shop(), facts);
-    assert_eq!(assumed(&plan, "request-rate"), ["cart/web"]);
-    assert_eq!(assumed(&plan, "start-up"), ["cart"]);
-    assert_eq!(assumed(&plan, "sigterm"), ["web"]);
-    assert_eq!(assumed(&plan, "keep-alive"), ["web/users"]);
+    let plan = plan(&shop_manifests(), facts);
+    assert_eq!(assumption_subjects(&plan, "request-rate"), ["cart/web"]);
+    assert_eq!(assumption_subjects(&plan, "start-up"), ["cart"]);
+    assert_eq!(assumption_subjects(&plan, "sigterm"), ["web"]);
+    assert_eq!(assumption_subjects(&plan, "keep-alive"), ["web/users"]);
     let (users, calls) = (group(&plan, "web/users").unwrap(), group(&plan, "cart/web").unwrap());
     assert_eq!((users.rate.as_f64(), users.connections), (250.0, Connections::New));
     assert_eq!((calls.connections, calls.idempotent, calls.retries), (Connections::LastUsed, false, 2));
@@ -116,10 +116,12 @@ fn a_fact_replaces_only_its_own_assumption() {
 
 #[test]
 fn a_fact_that_confirms_the_assumed_value_ends_the_assumption() {
-    let plan =
-        plan(&shop(), "workload.\"shop/web\" = { rps = 10, connections = \"new\", on_sigterm = \"close-idle\" }");
+    let plan = plan(
+        &shop_manifests(),
+        "workload.\"shop/web\" = { rps = 10, connections = \"new\", on_sigterm = \"close-idle\" }",
+    );
     for topic in ["request-rate", "keep-alive", "sigterm"] {
-        assert!(assumed(&plan, topic).iter().all(|name| name.starts_with("cart")), "{topic}");
+        assert!(assumption_subjects(&plan, topic).iter().all(|name| name.starts_with("cart")), "{topic}");
     }
 }
 
@@ -127,7 +129,7 @@ fn a_fact_that_confirms_the_assumed_value_ends_the_assumption() {
 fn facts_add_change_and_remove_clients() {
     let facts = "[workload.\"shop/cart\"]\nrps = 5\ntimeout = \"1s\"\ncallers.\"shop/web\".rps = 0\n\
                  [workload.\"shop/web\"]\nrps = 0\nretries = 1\ncallers.\"shop/cart\" = { rps = 0.5, retries = 3 }\n";
-    let plan = plan(&shop(), facts);
+    let plan = plan(&shop_manifests(), facts);
     assert!(group(&plan, "cart/web").is_none() && group(&plan, "web/users").is_none());
     let (users, calls) = (group(&plan, "cart/users").unwrap(), group(&plan, "web/cart").unwrap());
     assert_eq!((users.rate.as_f64(), users.timeout.as_secs_f64()), (5.0, 1.0));
@@ -137,13 +139,14 @@ fn facts_add_change_and_remove_clients() {
 #[test]
 fn the_kind_is_needed_only_where_the_name_is_ambiguous() {
     let second = workload("StatefulSet", "cart", "");
-    let manifests = shop() + second.split("\n---").next().unwrap() + "\n";
+    let manifests = shop_manifests() + second.split("\n---").next().unwrap() + "\n";
     let error = try_import(&manifests, "workload.\"shop/cart\".role = \"stateless\"").unwrap_err();
     assert!(error.contains("facts.toml:1: error") && error.contains("\"StatefulSet shop/cart\""), "{error}");
     let imported = try_import(&manifests, "workload.\"StatefulSet shop/cart\".role = \"stateless\"").unwrap();
     assert!(imported.scenario.contains("role = \"stateless\"  # read facts.toml:1"));
     assert!(!imported.scenario.contains("data-store"));
-    let twice = try_import(&shop(), "workload.\"shop/web\".rps = 1\nworkload.\"Deployment shop/web\".rps = 2");
+    let twice =
+        try_import(&shop_manifests(), "workload.\"shop/web\".rps = 1\nworkload.\"Deployment shop/web\".rps = 2");
     assert!(twice.unwrap_err().contains("facts.toml:2: error[E0341]: Deployment shop/web already has an entry"));
 }
 
@@ -152,7 +155,7 @@ fn entries_without_effect_are_reported_with_the_nearest_name() {
     let facts = "workload.\"shop/wbe\".rps = 1\nworkload.\"default/cart\".rps = 1\n\
                  workload.\"shop/web\" = { pre_stop = \"1s\", callers.\"shop/crat\".rps = 1 }\n\
                  accept.\"outage:shop/carts\" = \"a cache\"\n";
-    let text = warnings(&shop(), facts);
+    let text = warnings(&shop_manifests(), facts);
     for part in [
         "facts.toml:1: warning[E0340]: the input has no workload \"shop/wbe\", so these facts are not used\n  \
          help: did you mean \"shop/web\"?",
@@ -163,7 +166,7 @@ fn entries_without_effect_are_reported_with_the_nearest_name() {
     ] {
         assert!(text.contains(part), "{part}\n{text}");
     }
-    assert_eq!(plan(&shop(), facts).hash, plan(&shop(), "").hash);
+    assert_eq!(plan(&shop_manifests(), facts).hash, plan(&shop_manifests(), "").hash);
 }
 
 #[test]
@@ -178,7 +181,7 @@ fn a_workload_that_is_scaled_to_zero_gets_no_clients() {
 fn all_mistakes_are_reported_at_once_with_their_lines() {
     let facts = "[workload.\"shop/web\"]\nstartup = \"5s\"\non_sigterm = \"drian\"\nrps = -1\nidempotent = true\n\
                  [workload.shop.cart]\n[objective]\nmax_lost = \"few\"\n[accept]\n\"outage:shop/web\" = true\n";
-    let (code, stdout, stderr) = Project::new(&shop(), facts).run("check k8s");
+    let (code, stdout, stderr) = Project::new(&shop_manifests(), facts).run("check k8s");
     assert_eq!((code, stdout.as_str()), (2, ""), "{stderr}");
     for line in [2, 3, 4, 5, 6, 8, 10] {
         assert!(stderr.contains(&format!("k8s/rollproof-facts.toml:{line}: error")), "{line}: {stderr}");
@@ -189,26 +192,27 @@ fn all_mistakes_are_reported_at_once_with_their_lines() {
 #[test]
 fn the_objective_has_every_key_of_a_scenarios_objective() {
     for key in scenario::schema()["properties"]["objective"]["properties"].as_object().unwrap().keys() {
-        let error = try_import(&shop(), &format!("objective.{key} = true")).unwrap_err();
+        let error = try_import(&shop_manifests(), &format!("objective.{key} = true")).unwrap_err();
         assert!(!error.contains("unknown key"), "{error}");
     }
-    let plan = plan(&shop(), "[objective]\nmax_lost = 7\nquorum_breaks = \"any\"\nfaults.1.max_exposed = \"1m\"");
+    let plan =
+        plan(&shop_manifests(), "[objective]\nmax_lost = 7\nquorum_breaks = \"any\"\nfaults.1.max_exposed = \"1m\"");
     assert_eq!((plan.objective.max_lost, plan.objective.quorum_breaks), (Some(7), None));
     assert_eq!(plan.objective_with_faults[0].1.max_exposed.map(|span| span.as_secs_f64()), Some(60.0));
 }
 
 #[test]
 fn an_accepted_gap_keeps_its_reason_as_a_comment() {
-    let manifests = shop().replacen("      containers:", "      schedulerName: batch\n      containers:", 1);
+    let manifests = shop_manifests().replacen("      containers:", "      schedulerName: batch\n      containers:", 1);
     let facts = "accept.\"field:shop/web:schedulerName\" = \"a wrapper\\nstrict = true\"";
     assert!(plan(&manifests, facts).gaps[0].accepted && !plan(&manifests, "").gaps[0].accepted);
     assert!(try_import(&manifests, facts).unwrap().scenario.contains("# a wrapper\\nstrict = true\n"));
-    assert!(warnings(&shop(), facts).contains("accepts nothing"), "the gap has been closed");
+    assert!(warnings(&shop_manifests(), facts).contains("accepts nothing"), "the gap has been closed");
 }
 
 #[test]
 fn the_default_file_is_found_and_the_option_replaces_it() {
-    let project = Project::new(&shop(), "workload.\"shop/web\".rps = 111");
+    let project = Project::new(&shop_manifests(), "workload.\"shop/web\".rps = 111");
     project.write("other.toml", "workload.\"shop/web\".rps = 222");
     for (command, rate) in [
         ("import k8s", "rps = 111"),
@@ -260,12 +264,12 @@ fn the_keep_alive_assumption_names_the_servers_that_do_not_drain() {
 
 #[test]
 fn the_fact_that_an_assumption_names_ends_that_assumption() {
-    let project = Project::new(&shop(), "workload.\"shop/web\".rps = 0");
+    let project = Project::new(&shop_manifests(), "workload.\"shop/web\".rps = 0");
     let result: Json = serde_json::from_str(&project.run("run k8s --no-out -o json").1).unwrap();
     let mut facts = Vec::new();
     for assumption in result["assumptions"].as_array().unwrap() {
         let Some(fact) = assumption["fact"].as_str() else { continue };
-        let left = assumed(&plan(&shop(), fact), assumption["id"].as_str().unwrap());
+        let left = assumption_subjects(&plan(&shop_manifests(), fact), assumption["id"].as_str().unwrap());
         assert!(left.iter().all(|name| name.starts_with("web")), "{fact}: {left:?}");
         facts.push(fact);
     }

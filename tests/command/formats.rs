@@ -14,7 +14,7 @@ const ORIGIN: Origin<'_> =
     Origin { path: "plans/no pre stop.toml", command: "rollproof run 'no pre stop.toml' --seed 2" };
 
 /// Renders a run in every output format, as (format name, text).
-fn rendered(scenario: &Scenario, seed: u64) -> Vec<(&'static str, String)> {
+fn render_all_formats(scenario: &Scenario, seed: u64) -> Vec<(&'static str, String)> {
     let watch = rollproof::sim::Watch { trace: true, ..Default::default() };
     let finished = rollproof::prove::review::run(scenario, seed, watch).expect("the scenario runs");
     let found = Found::Run(&finished.outcome, finished.trace.as_ref());
@@ -22,14 +22,14 @@ fn rendered(scenario: &Scenario, seed: u64) -> Vec<(&'static str, String)> {
     formats::CATALOG.iter().map(one).collect()
 }
 
-fn form(name: &str) -> String {
-    let all = rendered(&load("no-prestop", &[]), 2);
+fn render_format(name: &str) -> String {
+    let all = render_all_formats(&load("no-prestop", &[]), 2);
     all.into_iter().find(|(form, _)| *form == name).expect("it is in the catalogue").1
 }
 
 #[test]
-fn junit_has_a_case_for_each_law_and_fails_the_broken_ones() {
-    let read = junit_parser::from_reader(form("junit").as_bytes()).expect("it is JUnit's XML");
+fn junit_has_a_case_per_invariant_and_fails_the_violated_ones() {
+    let read = junit_parser::from_reader(render_format("junit").as_bytes()).expect("it is JUnit's XML");
     let suite = &read.suites[0];
     assert_eq!((suite.name.as_str(), suite.tests, suite.failures), ("no-prestop", suite.cases.len() as u64, 2));
     let failed: Vec<&str> = suite
@@ -44,9 +44,9 @@ fn junit_has_a_case_for_each_law_and_fails_the_broken_ones() {
 }
 
 #[test]
-fn tables_have_as_many_cells_in_each_row_and_add_up() {
+fn csv_files_parse_and_losses_by_cause_sum_to_the_total() {
     let rows = |name| {
-        let text = form(name);
+        let text = render_format(name);
         let mut reader = csv::Reader::from_reader(text.as_bytes());
         reader.records().map(|row| row.expect("a row like the head")).collect::<Vec<_>>()
     };
@@ -62,8 +62,8 @@ fn tables_have_as_many_cells_in_each_row_and_add_up() {
 /// Source: "Trace Event Format": each event has a one-letter phase, a process id and, unless it is metadata, a time in
 /// microseconds.
 #[test]
-fn a_trace_has_a_slice_for_each_phase_and_times_that_fit() {
-    let read: serde_json::Value = serde_json::from_str(&form("trace")).expect("it is JSON");
+fn chrome_trace_has_all_event_types_and_valid_times() {
+    let read: serde_json::Value = serde_json::from_str(&render_format("trace")).expect("it is JSON");
     let events = read["traceEvents"].as_array().expect("a list");
     let of = |phase: &str| events.iter().filter(|event| event["ph"] == phase).count();
     assert!(
@@ -81,8 +81,8 @@ fn a_trace_has_a_slice_for_each_phase_and_times_that_fit() {
 }
 
 #[test]
-fn a_summary_for_a_pull_request_says_what_broke_and_how_to_see_it() {
-    let text = form("markdown");
+fn markdown_summary_has_the_violation_and_reproduce_command() {
+    let text = render_format("markdown");
     assert!(text.starts_with("### no-prestop: ❌ refuted\n"), "{text}");
     assert!(
         text.contains("- **no-loss** at ") && text.ends_with("    rollproof run 'no pre stop.toml' --seed 2\n"),
@@ -96,7 +96,7 @@ const HOSTILE: [&str; 7] =
 
 /// A run in which every name is replaced by `name`. The scenario parser rejects most such names, but the formats must
 /// not rely on that.
-fn named(name: &str) -> (Outcome, Trace) {
+fn run_with_names(name: &str) -> (Outcome, Trace) {
     let watch = rollproof::sim::Watch { trace: true, ..Default::default() };
     let finished = rollproof::prove::review::run(&load("no-prestop", &[]), 2, watch).expect("the scenario runs");
     let (mut outcome, mut trace) = (finished.outcome, finished.trace.expect("it was asked for"));
@@ -124,9 +124,9 @@ fn named(name: &str) -> (Outcome, Trace) {
 }
 
 #[test]
-fn names_are_text_in_every_form() {
+fn names_are_escaped_in_every_output_format() {
     for name in HOSTILE {
-        let (outcome, trace) = named(name);
+        let (outcome, trace) = run_with_names(name);
         let origin = Origin { path: name, command: name };
         let render = |format: &formats::Format| (format.render)(Found::Run(&outcome, Some(&trace)), origin);
         let all: Vec<_> =
@@ -162,7 +162,7 @@ fn strings(value: &serde_json::Value) -> Vec<&str> {
 }
 
 #[test]
-fn the_command_writes_what_is_asked_for_and_refuses_what_there_is_not() {
+fn write_flag_creates_the_files_and_rejects_unsupported_formats() {
     let out = tempfile::tempdir().expect("there is room");
     let run = |arguments: &[&str]| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_rollproof"));

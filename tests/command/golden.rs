@@ -5,7 +5,7 @@
 use std::process::Command;
 
 #[test]
-fn a_run_of_a_fixed_seed_leaves_the_same_text_json_and_drawing() {
+fn fixed_seed_run_matches_the_text_json_and_svg_snapshots() {
     let out = tempfile::tempdir().expect("there is room");
     let ran = Command::new(env!("CARGO_BIN_EXE_rollproof"))
         .args(["run", "--seed", "1", "--quiet", "--out"])

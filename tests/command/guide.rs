@@ -34,7 +34,7 @@ struct Block<'a> {
 }
 
 /// Splits Markdown into its code blocks and the lines outside them.
-fn split(text: &str) -> (Vec<Block<'_>>, Vec<&str>) {
+fn split_markdown(text: &str) -> (Vec<Block<'_>>, Vec<&str>) {
     let (mut blocks, mut prose) = (Vec::new(), Vec::new());
     let mut lines = text.lines();
     while let Some(line) = lines.next() {
@@ -67,7 +67,7 @@ struct Workspace(tempfile::TempDir);
 impl Workspace {
     fn new() -> Workspace {
         let workspace = Workspace(tempfile::tempdir().expect("a temporary directory"));
-        let (blocks, _) = split(page("import"));
+        let (blocks, _) = split_markdown(page("import"));
         let manifest = blocks.iter().find(|block| block.language == "yaml").expect("the page has a manifest");
         let manifest = manifest.lines.join("\n") + "\n";
         workspace.write("manifests/web.yaml", &manifest);
@@ -140,7 +140,7 @@ impl Workspace {
 }
 
 /// The arguments of each `rollproof prove` in a block, up to the end of the line or the closing quote.
-fn recipes<'a>(block: &Block<'a>) -> Vec<&'a str> {
+fn prove_arguments<'a>(block: &Block<'a>) -> Vec<&'a str> {
     block.lines.iter().filter_map(|line| line.split_once("rollproof prove ")?.1.split('\'').next()).collect()
 }
 
@@ -148,7 +148,7 @@ fn recipes<'a>(block: &Block<'a>) -> Vec<&'a str> {
 fn run_examples(text: &str) -> Result<(), String> {
     let workspace = Workspace::new();
     let mut stdout = String::new();
-    for block in split(text).0 {
+    for block in split_markdown(text).0 {
         match block.language {
             "sh" | "bash" | "console" => stdout = workspace.run_block(&block)?,
             "text" => {
@@ -161,7 +161,7 @@ fn run_examples(text: &str) -> Result<(), String> {
                 if let Some(name) = name.filter(|name| name.ends_with(".yaml") || name.ends_with(".toml")) {
                     workspace.write(name, &(block.lines.join("\n") + "\n"));
                 }
-                recipes(&block).into_iter().try_for_each(|arguments| workspace.run_recipe(arguments))?;
+                prove_arguments(&block).into_iter().try_for_each(|arguments| workspace.run_recipe(arguments))?;
             }
             // Rust examples are doctests. The others contain no rollproof command.
             "rust" | "rust,test_harness" | "json" | "dockerfile" => {}
@@ -201,7 +201,7 @@ fn commands_in_sentences_are_valid() {
     let workspace = Workspace::new();
     let mut failures = Vec::new();
     for (name, text) in documents() {
-        let prose = split(text).1.join(" ");
+        let prose = split_markdown(text).1.join(" ");
         for code in prose.split('`').skip(1).step_by(2) {
             let Some(arguments) = code.strip_prefix("rollproof ") else { continue };
             let is_lookup = matches!(arguments.split(' ').next(), Some("list" | "show" | "guide" | "schema" | "help"));
@@ -232,7 +232,7 @@ fn link_resolves(from: &Path, link: &str) -> bool {
         return target.exists();
     }
     let text = fs::read_to_string(target).unwrap_or_default();
-    split(&text).1.iter().any(|line| line.starts_with('#') && anchor(line.trim_start_matches('#')) == fragment)
+    split_markdown(&text).1.iter().any(|line| line.starts_with('#') && anchor(line.trim_start_matches('#')) == fragment)
 }
 
 #[test]
@@ -242,7 +242,7 @@ fn relative_links_resolve() {
     let mut failures = Vec::new();
     for file in manual_files().into_iter().chain(others.map(|name| root().join(name))) {
         let text = fs::read_to_string(&file).expect("the page is readable");
-        let prose = split(&text).1.join(" ");
+        let prose = split_markdown(&text).1.join(" ");
         let links = prose.split("](").skip(1).filter_map(|rest| rest.split(')').next());
         let broken = links.filter(|link| !link.contains("://") && !link_resolves(&file, link));
         failures.extend(broken.map(|link| format!("{}: broken link {link}", file.display())));
@@ -278,7 +278,7 @@ fn the_readmes_first_screen_has_the_run_and_test_commands() {
     let screen: Vec<&str> = README.lines().take(24).collect();
     assert!(screen.iter().all(|line| line.chars().count() <= 80), "{screen:?}");
     let screen = screen.join("\n");
-    let commands: Vec<&str> = split(&screen).0.into_iter().flat_map(|block| block.lines).collect();
+    let commands: Vec<&str> = split_markdown(&screen).0.into_iter().flat_map(|block| block.lines).collect();
     assert_eq!(commands.first(), Some(&"cargo run --release -- run scenarios/book-ch18.toml --seed 1"));
     assert!(commands.contains(&"cargo test --all-features"), "{commands:?}");
 }
@@ -286,7 +286,7 @@ fn the_readmes_first_screen_has_the_run_and_test_commands() {
 #[test]
 fn pages_fit_a_terminal() {
     for page in PAGES {
-        for line in split(page.text).1 {
+        for line in split_markdown(page.text).1 {
             assert!(line.chars().count() <= 80, "{}: {line}", page.name);
         }
     }

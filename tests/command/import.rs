@@ -33,7 +33,7 @@ metadata: {name: web}
 spec: {maxUnavailable: 1, selector: {matchLabels: {app: web}}}
 "#;
 
-fn folder(files: &[(&str, &str)]) -> tempfile::TempDir {
+fn temp_dir_with(files: &[(&str, &str)]) -> tempfile::TempDir {
     let folder = tempfile::tempdir().expect("there is room");
     for (name, text) in files {
         let path = folder.path().join(name);
@@ -52,18 +52,18 @@ fn rollproof(at: &Path, words: &[&str], stdin: &str) -> Output {
     child.wait_with_output().expect("it ends")
 }
 
-fn told(output: &Output) -> (i32, String, String) {
+fn code_and_output(output: &Output) -> (i32, String, String) {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     (output.status.code().expect("it ends by itself"), text(&output.stdout), text(&output.stderr))
 }
 
 #[test]
-fn manifests_run_from_a_file_a_folder_and_a_pipe_and_a_dropped_hook_refutes() {
+fn manifests_load_from_file_folder_or_stdin_and_missing_prestop_refutes() {
     let careless = WEB.replace("        lifecycle: {preStop: {exec: {command: [sleep, \"10\"]}}}\n", "");
-    let files = folder(&[("good/web.yaml", WEB), ("bad/web.yaml", &careless)]);
+    let files = temp_dir_with(&[("good/web.yaml", WEB), ("bad/web.yaml", &careless)]);
     let prove = |what: &str, stdin: &str| {
         let words = ["prove", what, "--to", "1.34", "--faults", "0", "--bound", "0.2"];
-        told(&rollproof(files.path(), &words, stdin))
+        code_and_output(&rollproof(files.path(), &words, stdin))
     };
     for (what, stdin) in [("good/web.yaml", ""), ("good", ""), ("-", WEB)] {
         let (code, out, err) = prove(what, stdin);
@@ -76,15 +76,16 @@ fn manifests_run_from_a_file_a_folder_and_a_pipe_and_a_dropped_hook_refutes() {
 
 #[test]
 fn the_scenario_that_is_printed_is_the_one_that_runs() {
-    let files = folder(&[("web.yaml", WEB)]);
-    let (code, scenario, said) = told(&rollproof(files.path(), &["import", "web.yaml", "--to", "1.34"], ""));
+    let files = temp_dir_with(&[("web.yaml", WEB)]);
+    let (code, scenario, said) = code_and_output(&rollproof(files.path(), &["import", "web.yaml", "--to", "1.34"], ""));
     assert!(code == 0 && said.contains("     1  Deployment"), "{said}");
     assert!(!scenario.contains("hunter2") && !said.contains("hunter2"));
-    let again = told(&rollproof(files.path(), &["import", "-f", "web.yaml", "--to", "1.34"], ""));
+    let again = code_and_output(&rollproof(files.path(), &["import", "-f", "web.yaml", "--to", "1.34"], ""));
     assert_eq!(again.1, scenario, "the same bytes");
     std::fs::write(files.path().join("shop.toml"), &scenario).expect("there is room");
     let hash = |what: &str| {
-        let (code, out, err) = told(&rollproof(files.path(), &["check", what, "--to", "1.34", "-o", "json"], ""));
+        let (code, out, err) =
+            code_and_output(&rollproof(files.path(), &["check", what, "--to", "1.34", "-o", "json"], ""));
         assert_eq!(code, 0, "{err}");
         serde_json::from_str::<serde_json::Value>(&out).expect("it is JSON")["scenario"]["hash"].clone()
     };
@@ -92,10 +93,10 @@ fn the_scenario_that_is_printed_is_the_one_that_runs() {
 }
 
 #[test]
-fn strict_ends_in_1_and_json_has_each_value_with_its_origin() {
-    let files = folder(&[("web.yaml", WEB)]);
-    assert_eq!(told(&rollproof(files.path(), &["import", "web.yaml", "--strict"], "")).0, 1);
-    let (_, out, _) = told(&rollproof(files.path(), &["import", "web.yaml", "-o", "json", "--quiet"], ""));
+fn strict_import_exits_1_and_json_gives_each_values_origin() {
+    let files = temp_dir_with(&[("web.yaml", WEB)]);
+    assert_eq!(code_and_output(&rollproof(files.path(), &["import", "web.yaml", "--strict"], "")).0, 1);
+    let (_, out, _) = code_and_output(&rollproof(files.path(), &["import", "web.yaml", "-o", "json", "--quiet"], ""));
     let data: serde_json::Value = serde_json::from_str(&out).expect("it is JSON");
     let values = data["values"].as_array().expect("a list");
     let replicas = values.iter().find(|value| value["key"] == "replicas").expect("it is there");
@@ -103,8 +104,8 @@ fn strict_ends_in_1_and_json_has_each_value_with_its_origin() {
 }
 
 #[test]
-fn files_that_cannot_be_used_end_in_2_with_their_place_and_a_way_out() {
-    let files = folder(&[
+fn unusable_files_exit_2_with_location_and_fix() {
+    let files = temp_dir_with(&[
         ("chart/Chart.yaml", "name: web\n"),
         ("bad.yaml", "kind: Pod\nspec:\n\tx: 1\n"),
         ("values.yaml", "replicaCount: 3\n"),
@@ -125,26 +126,26 @@ fn files_that_cannot_be_used_end_in_2_with_their_place_and_a_way_out() {
         (&["run", "deep"], "nested more than 32 levels deep"),
         (&["import", "values.yaml", "--to", "next"], "is not a valid Kubernetes version"),
     ] {
-        let (code, _, said) = told(&rollproof(files.path(), words, ""));
+        let (code, _, said) = code_and_output(&rollproof(files.path(), words, ""));
         assert!(code == 2 && said.contains(wanted), "{words:?}: {code} {said}");
     }
     // Pods that fit on no node describe an unhealthy cluster, not unusable input.
-    let (code, out, _) = told(&rollproof(files.path(), &["run", "large.yaml", "nodes.yaml"], ""));
+    let (code, out, _) = code_and_output(&rollproof(files.path(), &["run", "large.yaml", "nodes.yaml"], ""));
     assert!(code == 1 && out.contains("pods of workload web are Pending"), "{code} {out}");
 }
 
 /// A symbolic link could form a cycle or lead to the whole file system.
 #[test]
 #[cfg(unix)]
-fn links_to_folders_are_told_and_not_followed_and_no_device_is_read() {
-    let files = folder(&[("apps/web.yaml", WEB)]);
+fn directory_symlinks_are_skipped_with_a_warning_and_devices_are_rejected() {
+    let files = temp_dir_with(&[("apps/web.yaml", WEB)]);
     std::os::unix::fs::symlink(files.path(), files.path().join("apps/back")).expect("links work");
     std::os::unix::fs::symlink("/dev/zero", files.path().join("apps/endless.yaml")).expect("links work");
-    let (code, _, said) = told(&rollproof(files.path(), &["import", "apps"], ""));
+    let (code, _, said) = code_and_output(&rollproof(files.path(), &["import", "apps"], ""));
     assert!(
         code == 0 && said.contains("apps/back: warning") && said.contains("pass it as a separate argument"),
         "{said}"
     );
-    let (code, _, said) = told(&rollproof(files.path(), &["import", "apps/endless.yaml"], ""));
+    let (code, _, said) = code_and_output(&rollproof(files.path(), &["import", "apps/endless.yaml"], ""));
     assert!(code == 2 && said.contains("a device, not a regular file"), "{said}");
 }

@@ -12,16 +12,16 @@ fn parsed(text: &str) -> Scenario {
     scenario::parse("plan.toml", text, &[], None).unwrap_or_else(|refused| panic!("{refused}"))
 }
 
-fn checked(lab: &Lab, text: &str, answers: &str) -> Checked {
+fn check_lab(lab: &Lab, text: &str, answers: &str) -> Checked {
     lab::check(lab, (text, &parsed(text)), answers, &AtomicBool::new(false)).expect("it runs")
 }
 
 #[test]
-fn every_start_fails_for_its_reason() {
+fn every_labs_starting_scenario_fails_for_the_intended_reason() {
     for (place, lab) in lab::CATALOG.iter().enumerate() {
         let plan = parsed(lab.start);
         assert_eq!(lab::of_plan(&plan.name).map(|(number, _)| number), Some(place + 1), "{}", lab.slug);
-        match (checked(lab, lab.start, &lab.answers().unwrap_or_default()), lab.law) {
+        match (check_lab(lab, lab.start, &lab.answers().unwrap_or_default()), lab.law) {
             (Checked::Fails(why, Some(found)), Some(law)) => {
                 assert_eq!(found.law, law, "{}: {why}", lab.slug);
                 assert!(!found.chain.is_empty() || law == "completion", "{}: {why}", lab.slug);
@@ -35,7 +35,7 @@ fn every_start_fails_for_its_reason() {
 #[test]
 fn every_solution_passes_and_changes_only_what_may_be_changed() {
     for lab in lab::CATALOG {
-        assert!(matches!(checked(lab, lab.solution, &lab.answered()), Checked::Passed), "{}", lab.slug);
+        assert!(matches!(check_lab(lab, lab.solution, &lab.answered()), Checked::Passed), "{}", lab.slug);
     }
 }
 
@@ -48,7 +48,7 @@ fn edited(lab: &Lab, (from, to): Edit) -> String {
 }
 
 /// The TOML header that starts a stage of a custom upgrade plan.
-const STAGES: &str = "[[strategy.stage]]";
+const STAGE_HEADER: &str = "[[strategy.stage]]";
 
 #[test]
 fn right_answers_that_differ_from_the_solution_pass_too() {
@@ -68,7 +68,7 @@ fn right_answers_that_differ_from_the_solution_pass_too() {
     ];
     for (lab, edits) in right {
         for edit in *edits {
-            let found = checked(lab, &edited(lab, *edit), "");
+            let found = check_lab(lab, &edited(lab, *edit), "");
             assert!(matches!(found, Checked::Passed), "{}, {}: {found:?}", lab.slug, edit.1);
         }
     }
@@ -109,14 +109,15 @@ fn no_cheap_wrong_answer_passes() {
     ];
     for (lab, edits) in wrong {
         for edit in *edits {
-            let found = checked(lab, &edited(lab, *edit), "");
+            let found = check_lab(lab, &edited(lab, *edit), "");
             assert!(matches!(found, Checked::Fails(..)), "{}, {}: {found:?}", lab.slug, edit.1);
         }
     }
-    let one = |groups: &str, steps: &str| format!("{STAGES}\nname = \"a\"\ngroups = \"{groups}\"\nsteps = [{steps}]\n");
+    let one =
+        |groups: &str, steps: &str| format!("{STAGE_HEADER}\nname = \"a\"\ngroups = \"{groups}\"\nsteps = [{steps}]\n");
     let replaced = "\"cordon\", { drain = {} }, \"terminate\", { gate = [\"node-ready\"], every = \"10s\" }";
     for lab in [&of::etcd_backup::LAB, &of::skew::LAB] {
-        let (before, stages) = lab.start.split_once(STAGES).expect("its plan has stages");
+        let (before, stages) = lab.start.split_once(STAGE_HEADER).expect("its plan has stages");
         let after = stages.find("# A script").map_or("", |place| &stages[place..]);
         for stages in [
             one("masters", "\"cordon\", \"uncordon\""),
@@ -124,7 +125,7 @@ fn no_cheap_wrong_answer_passes() {
             one("workers", replaced),
             one("all", "\"kubelet\""),
         ] {
-            let found = checked(lab, &format!("{before}{stages}{after}"), "");
+            let found = check_lab(lab, &format!("{before}{stages}{after}"), "");
             assert!(matches!(found, Checked::Fails(..)), "{}, {stages}: {found:?}", lab.slug);
         }
     }
@@ -134,17 +135,17 @@ fn no_cheap_wrong_answer_passes() {
         "{ swap = [\"etcd\", \"kube-apiserver\", \"kube-controller-manager\", \"kube-scheduler\"] }, \"kubelet\"";
     let steps = "\"kubelet\", { gate = [\"node-ready\", \"apps\"], every = \"10s\", times = 2, again = \"10s\" }";
     let workers = one("workers", steps).replace("\"a\"", "\"b\"");
-    let (before, _) = of::etcd_backup::LAB.start.split_once(STAGES).expect("its plan has stages");
+    let (before, _) = of::etcd_backup::LAB.start.split_once(STAGE_HEADER).expect("its plan has stages");
     let (_, after) = of::etcd_backup::LAB.start.split_once("# A script").expect("it has a fault");
     let around = format!("{before}{}{workers}# {after}", one("masters", swapped));
-    let found = checked(&of::etcd_backup::LAB, &around, "");
+    let found = check_lab(&of::etcd_backup::LAB, &around, "");
     assert!(matches!(&found, Checked::Fails(why, _) if why.contains("never reaches the injection point")), "{found:?}");
 }
 
 /// Applies changes that would make any lab easy, and that no lab allows, on top of the solution, so that nothing else
 /// is wrong.
 #[test]
-fn nobody_passes_by_asking_less_of_the_plan() {
+fn weakening_traffic_or_objectives_does_not_pass_a_lab() {
     let set = |plan: &mut toml::Table, path: &str, value: &str| {
         let value: toml::Table = toml::from_str(&format!("it = {value}")).expect("it is TOML");
         let mut keys = path.split('.').peekable();
@@ -174,14 +175,14 @@ fn nobody_passes_by_asking_less_of_the_plan() {
         ] {
             let mut plan: toml::Table = toml::from_str(lab.solution).expect("it is TOML");
             set(&mut plan, path, value);
-            let found = checked(lab, &plan.to_string(), &lab.answered());
+            let found = check_lab(lab, &plan.to_string(), &lab.answered());
             assert!(matches!(&found, Checked::Changed(paths) if !paths.is_empty()), "{}, {path}: {found:?}", lab.slug);
         }
     }
 }
 
 #[test]
-fn real_commands_name_what_the_plan_has() {
+fn real_cluster_commands_use_the_scenarios_node_and_pod_names() {
     for lab in lab::CATALOG {
         assert!(lab.real.starts_with("$ ") && lab.real.ends_with('\n'), "{}", lab.slug);
         let tools = ["kubectl ", "kops ", "ETCDCTL_API=3 etcdctl ", "curl "];
@@ -214,7 +215,7 @@ fn texts_fit_a_terminal_and_every_lab_has_a_goal_and_hints() {
 
 /// The expected answers to the labs' questions must match the program's actual output.
 #[test]
-fn answers_are_what_the_program_says() {
+fn expected_lab_answers_match_the_program_output() {
     let run = |words: &[&str]| {
         let home = tempfile::tempdir().expect("there is room");
         let ran = Command::new(env!("CARGO_BIN_EXE_rollproof")).args(words).current_dir(home.path()).output();
@@ -246,7 +247,7 @@ fn answers_are_what_the_program_says() {
 }
 
 /// Runs the command in `home`. Returns the exit code, and stdout followed by stderr.
-fn told(home: &Path, words: &[&str]) -> (Option<i32>, String) {
+fn run_in(home: &Path, words: &[&str]) -> (Option<i32>, String) {
     let ran = Command::new(env!("CARGO_BIN_EXE_rollproof")).args(words).current_dir(home).output().expect("it runs");
     let text = String::from_utf8_lossy(&ran.stdout).into_owned() + &String::from_utf8_lossy(&ran.stderr);
     (ran.status.code(), text)
@@ -258,7 +259,7 @@ fn a_new_user_starts_fails_asks_cheats_and_passes() {
     let plan = home.path().join("mine/plan.toml");
     let mut transcript = String::new();
     let mut says = |words: &[&str]| {
-        let (code, text) = told(home.path(), words);
+        let (code, text) = run_in(home.path(), words);
         transcript.push_str(&format!("$ rollproof {}\n{text}[{}]\n\n", words.join(" "), code.unwrap_or(-1)));
         code
     };
@@ -278,58 +279,58 @@ fn a_new_user_starts_fails_asks_cheats_and_passes() {
 }
 
 #[test]
-fn questions_are_answered_in_a_file_of_their_own() {
+fn lab_questions_are_answered_in_answers_toml() {
     let home = tempfile::tempdir().expect("there is room");
     let lab = &lab::exercises::version_flow::LAB;
-    assert_eq!(told(home.path(), &["lab", "start", "5", "flow"]).0, Some(0));
-    let (code, text) = told(home.path(), &["lab", "check", "flow"]);
+    assert_eq!(run_in(home.path(), &["lab", "start", "5", "flow"]).0, Some(0));
+    let (code, text) = run_in(home.path(), &["lab", "check", "flow"]);
     assert!(code == Some(1) && text.contains("Which control-plane node is replaced first?"), "{text}");
     std::fs::write(home.path().join("flow/answers.toml"), lab.answered()).expect("it can be written");
-    assert_eq!(told(home.path(), &["lab", "check", "flow"]).0, Some(0));
+    assert_eq!(run_in(home.path(), &["lab", "check", "flow"]).0, Some(0));
 }
 
 #[test]
-fn bad_folders_and_files_are_refused_with_a_way_out() {
+fn invalid_lab_folders_and_files_exit_2_with_help() {
     let home = tempfile::tempdir().expect("there is room");
     for words in [&["lab", "start", "99", "x"][..], &["lab", "check", "nowhere"], &["lab", "hint", "nowhere"]] {
-        let (code, text) = told(home.path(), words);
+        let (code, text) = run_in(home.path(), words);
         assert!(code == Some(2) && text.contains("help: "), "{text}");
     }
-    assert_eq!(told(home.path(), &["lab", "start", "1", "one"]).0, Some(0));
+    assert_eq!(run_in(home.path(), &["lab", "start", "1", "one"]).0, Some(0));
     std::fs::write(home.path().join("one/plan.toml"), "schema = ").expect("it can be written");
-    assert_eq!(told(home.path(), &["lab", "check", "one"]).0, Some(2));
+    assert_eq!(run_in(home.path(), &["lab", "check", "one"]).0, Some(2));
     std::fs::write(home.path().join("one/plan.toml"), lab::CATALOG[0].start.replace("lab-why-ha", "mine")).expect("so");
-    let (code, text) = told(home.path(), &["lab", "check", "one"]);
+    let (code, text) = run_in(home.path(), &["lab", "check", "one"]);
     assert!(code == Some(2) && text.contains("does not match any lab"), "{text}");
 }
 
 #[test]
-fn answers_with_a_mistake_in_their_file_are_told_its_place() {
+fn syntax_error_in_answers_file_is_reported_with_its_line() {
     let home = tempfile::tempdir().expect("there is room");
-    assert_eq!(told(home.path(), &["lab", "start", "5", "flow"]).0, Some(0));
+    assert_eq!(run_in(home.path(), &["lab", "start", "5", "flow"]).0, Some(0));
     std::fs::write(home.path().join("flow/answers.toml"), "first = master-1\n").expect("it can be written");
-    let (code, text) = told(home.path(), &["lab", "check", "flow"]);
+    let (code, text) = run_in(home.path(), &["lab", "check", "flow"]);
     assert!(code == Some(2) && text.contains("flow/answers.toml:1:"), "{text}");
 }
 
 #[test]
-fn teachers_get_what_solves_a_lab_and_why() {
+fn lab_answers_prints_solutions_with_explanations() {
     let home = tempfile::tempdir().expect("there is room");
-    let (code, text) = told(home.path(), &["lab", "answers"]);
+    let (code, text) = run_in(home.path(), &["lab", "answers"]);
     assert_eq!(code, Some(0), "{text}");
     assert_eq!(text.matches("this solution was just checked and passes").count(), lab::CATALOG.len(), "{text}");
-    let (_, text) = told(home.path(), &["lab", "answers", "10"]);
+    let (_, text) = run_in(home.path(), &["lab", "answers", "10"]);
     assert!(text.contains("[app.web]\n    + pre_stop = \"10s\"") && text.contains("The preStop hook keeps"), "{text}");
-    let (code, text) = told(home.path(), &["lab", "answers", "19"]);
+    let (code, text) = run_in(home.path(), &["lab", "answers", "19"]);
     assert!(code == Some(2) && text.contains("there is no lab 19"), "{text}");
 }
 
 /// Creates labs for three students: one passed two labs, one has a broken file, and one's name is a spreadsheet
 /// formula.
-fn class(home: &Path) {
+fn create_class(home: &Path) {
     for (student, number) in [("ada", "1"), ("ada", "5"), ("ben", "10"), ("=1+1", "13")] {
         let folder = format!("class/{student}/lab-{number}");
-        assert_eq!(told(home, &["lab", "start", number, &folder]).0, Some(0));
+        assert_eq!(run_in(home, &["lab", "start", number, &folder]).0, Some(0));
     }
     let file = |name: &str, text: &str| std::fs::write(home.join("class").join(name), text).expect("it can be written");
     file("ada/lab-1/plan.toml", lab::exercises::why_ha::LAB.solution);
@@ -342,21 +343,21 @@ fn class(home: &Path) {
 #[test]
 fn a_class_is_shown_as_a_table_and_as_csv() {
     let home = tempfile::tempdir().expect("there is room");
-    class(home.path());
-    let (code, text) = told(home.path(), &["lab", "status", "class", "--quiet"]);
+    create_class(home.path());
+    let (code, text) = run_in(home.path(), &["lab", "status", "class", "--quiet"]);
     assert_eq!(code, Some(0), "{text}");
     insta::assert_snapshot!("class", text);
-    let (_, csv) = told(home.path(), &["lab", "status", "class", "--csv", "--quiet"]);
+    let (_, csv) = run_in(home.path(), &["lab", "status", "class", "--csv", "--quiet"]);
     insta::assert_snapshot!("class_csv", csv);
-    let (code, text) = told(home.path(), &["lab", "status", "class"]);
+    let (code, text) = run_in(home.path(), &["lab", "status", "class"]);
     assert!(code == Some(0) && text.contains("ben/lab-10/plan.toml:2:"), "why it cannot be read is said: {text}");
 }
 
 #[test]
-fn labs_are_data_for_programs_too() {
+fn lab_commands_support_json_output() {
     let home = tempfile::tempdir().expect("there is room");
     let json = |words: &[&str]| -> (Option<i32>, serde_json::Value) {
-        let (code, text) = told(home.path(), &[words, &["-o", "json"]].concat());
+        let (code, text) = run_in(home.path(), &[words, &["-o", "json"]].concat());
         (code, serde_json::from_str(&text).unwrap_or_else(|error| panic!("{words:?}: {error}: {text}")))
     };
     let (_, list) = json(&["lab"]);

@@ -7,25 +7,25 @@ use serde_json::Value as Json;
 
 use crate::common::{finished, load};
 
-const LOSES: [&str; 2] = ["app.web.pre_stop=\"0s\"", "app.web.on_sigterm=\"exit\""];
+const LOSSY_OVERRIDES: [&str; 2] = ["app.web.pre_stop=\"0s\"", "app.web.on_sigterm=\"exit\""];
 
-fn page(name: &str, overrides: &[&str], seed: u64) -> String {
+fn render_page(name: &str, overrides: &[&str], seed: u64) -> String {
     let finished = finished(&load(name, overrides), seed, true);
     let trace = finished.trace.expect("it was asked for");
     replay::render(&finished.outcome, &trace, "rollproof run it").expect("it can be drawn")
 }
 
 /// Parses the JSON data embedded in the page.
-fn data(page: &str) -> Json {
+fn embedded_data(page: &str) -> Json {
     let (_, after) = page.split_once("<script type=\"application/json\" id=\"data\">").expect("they are there");
     let (data, _) = after.split_once("</script>").expect("they end");
     serde_json::from_str(data).expect("they are JSON")
 }
 
 #[test]
-fn a_page_is_one_file_that_asks_for_nothing_and_is_the_same_again() {
-    let first = page("book-ch18", &LOSES, 2);
-    assert!(first == page("book-ch18", &LOSES, 2));
+fn replay_page_is_self_contained_and_deterministic() {
+    let first = render_page("book-ch18", &LOSSY_OVERRIDES, 2);
+    assert!(first == render_page("book-ch18", &LOSSY_OVERRIDES, 2));
     let namespaces = ["http://www.w3.org/2000/svg", "http://www.w3.org/1999/xlink"];
     let rest = namespaces.iter().fold(first.clone(), |text, namespace| text.replace(namespace, ""));
     for asks in ["http:", "https:", "src=", "@import", "url(", "fetch(", "XMLHttpRequest", "innerHTML ="] {
@@ -35,8 +35,8 @@ fn a_page_is_one_file_that_asks_for_nothing_and_is_the_same_again() {
 }
 
 #[test]
-fn its_changes_are_in_order_and_its_events_have_causes_before_them() {
-    let data = data(&page("book-ch18", &LOSES, 2));
+fn replay_data_is_in_time_order_and_causes_precede_effects() {
+    let data = embedded_data(&render_page("book-ch18", &LOSSY_OVERRIDES, 2));
     let times = |key: &str| -> Vec<f64> {
         data[key].as_array().expect("a list").iter().filter_map(|one| one[0].as_f64()).collect()
     };
@@ -60,8 +60,8 @@ fn its_changes_are_in_order_and_its_events_have_causes_before_them() {
 
 /// Applying all of the page's state changes must give the final state of the run.
 #[test]
-fn its_changes_end_where_the_run_has_ended() {
-    let data = data(&page("book-ch18", &[], 1));
+fn replaying_all_changes_gives_the_final_node_state() {
+    let data = embedded_data(&render_page("book-ch18", &[], 1));
     let nodes = data["nodes"].as_array().expect("a list");
     let (mut power, mut version): (Vec<i64>, Vec<String>) =
         nodes.iter().map(|node| (if node["first"] == true { 3 } else { 0 }, node["version"].to_string())).unzip();
@@ -79,9 +79,9 @@ fn its_changes_end_where_the_run_has_ended() {
 }
 
 #[test]
-fn a_crowd_of_pods_is_told_by_counts_and_few_of_its_events() {
-    let page = page("perf/roll-500", &["limits.horizon=\"20m\""], 1);
-    let data = data(&page);
+fn large_cluster_page_has_pod_counts_and_a_bounded_size() {
+    let page = render_page("perf/roll-500", &["limits.horizon=\"20m\""], 1);
+    let data = embedded_data(&page);
     assert!(data["detail"] == false && data["pods"].as_array().is_some_and(Vec::is_empty));
     assert!(data["events"].as_array().is_some_and(|events| events.len() <= 20_000));
     assert!(page.len() < 10_000_000, "{}", page.len());
@@ -89,9 +89,9 @@ fn a_crowd_of_pods_is_told_by_counts_and_few_of_its_events() {
 
 /// A managed control plane hides etcd, so the page's event list and data must omit it too.
 #[test]
-fn a_managed_control_planes_page_says_nothing_of_etcds_members() {
-    let hidden = page("book-ch18", &["strategy.name=\"gke-surge\""], 1);
-    let shown = page("book-ch18", &[], 1);
+fn replay_page_omits_etcd_for_a_managed_control_plane() {
+    let hidden = render_page("book-ch18", &["strategy.name=\"gke-surge\""], 1);
+    let shown = render_page("book-ch18", &[], 1);
     for word in ["etcd on master-", "etcd voting members are up", ",\"logs\",["] {
         assert_eq!((hidden.contains(word), shown.contains(word)), (false, true), "{word}");
     }

@@ -43,7 +43,7 @@ spec: {maxUnavailable: 1, selector: {matchLabels: {app: web}}}
 ";
 
 /// Runs `advise` in a new directory with these files. Returns the exit code and the standard output.
-fn advised(files: &[(&str, &str)], arguments: &str) -> (Option<i32>, String) {
+fn run_advise(files: &[(&str, &str)], arguments: &str) -> (Option<i32>, String) {
     let directory = tempfile::tempdir().unwrap();
     for (name, text) in files {
         let path = directory.path().join(name);
@@ -60,25 +60,25 @@ fn a_change_that_is_not_in_the_patch_does_not_count_for_its_verdict() {
     let hooked =
         WEB.replace("image: nginx,", "image: nginx, lifecycle: {preStop: {exec: {command: [/wait-shutdown]}}},");
     let files = [("web.yaml", hooked.as_str())];
-    let (code, text) = advised(&files, "web.yaml --patch fixes");
+    let (code, text) = run_advise(&files, "web.yaml --patch fixes");
     assert!(code == Some(1) && text.starts_with("✗ REFUTED with the patch alone"), "{text}");
     assert!(
         text.contains("✓ HOLDS once the changes by hand") && text.contains("- Deployment shop/web: make the"),
         "{text}"
     );
-    let result: Value = serde_json::from_str(&advised(&files, "web.yaml --patch fixes -o json").1).unwrap();
+    let result: Value = serde_json::from_str(&run_advise(&files, "web.yaml --patch fixes -o json").1).unwrap();
     let patch = &result["patch"];
     assert_eq!(
         [&result["verdict"], &patch["verdict"], &patch["with_manual"]["verdict"]],
         ["refuted", "refuted", "holds"]
     );
     assert_eq!((&patch["manual"][0]["path"], &patch["affected"]), (&json!("app.web.pre_stop"), &json!(["web"])));
-    let (code, text) = advised(&files, "web.yaml");
+    let (code, text) = run_advise(&files, "web.yaml");
     assert!(code == Some(0) && text.contains("Left to do by hand"), "{text}");
 }
 
 #[test]
-fn the_commands_fit_the_kind_of_input() {
+fn suggested_apply_commands_match_the_kind_of_input() {
     let dump = WEB.replace("namespace: shop}", "namespace: shop, uid: a1}");
     for (files, input, command) in [
         (
@@ -97,13 +97,13 @@ fn the_commands_fit_the_kind_of_input() {
             "kubectl patch deployment/web -n shop --patch-file \\\n      fixes/deployment-web.yaml\n",
         ),
     ] {
-        let (code, text) = advised(files, &format!("{input} --patch fixes"));
+        let (code, text) = run_advise(files, &format!("{input} --patch fixes"));
         assert!(code == Some(0) && text.contains(command) && text.contains("restarts the pods"), "{text}");
     }
 }
 
 #[test]
-fn workload_records_alone_still_give_a_component() {
+fn kustomize_component_can_be_built_without_the_manifests() {
     let imported = import(&Files::of_text("web.yaml", WEB).unwrap(), &Options::default()).unwrap();
     let scenario = Scenario::from_toml(&imported.scenario).unwrap();
     let stop = AtomicBool::new(false);

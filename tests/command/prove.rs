@@ -20,12 +20,12 @@ use rollproof::sim::outcome::Verdict;
 use rollproof::sim::{Held, Simulation, Watch, run};
 
 /// A cluster with only control-plane nodes, followed by the TOML in `more`. A run takes less than a millisecond.
-fn masters(replicas: u32, more: &str) -> Scenario {
-    masters_by(None, replicas, more)
+fn control_plane(replicas: u32, more: &str) -> Scenario {
+    control_plane_with(None, replicas, more)
 }
 
-/// Like `masters`, optionally with another strategy.
-fn masters_by(strategy: Option<&str>, replicas: u32, more: &str) -> Scenario {
+/// Like `control_plane`, optionally with another strategy.
+fn control_plane_with(strategy: Option<&str>, replicas: u32, more: &str) -> Scenario {
     let text = format!(
         "schema = 1\nname = \"masters\"\n[cluster]\nversion = {{ from = \"1.14.10\", to = \"1.15.7\" }}\n\
          [cluster.control_plane]\nreplicas = {replicas}\nzones = 3\n[strategy]\nname = \"kops-1.15\"\n{more}"
@@ -33,7 +33,7 @@ fn masters_by(strategy: Option<&str>, replicas: u32, more: &str) -> Scenario {
     scenario::parse("masters.toml", &text, &[], strategy).unwrap_or_else(|refused| panic!("{refused}"))
 }
 
-fn asked(faults: u32, kinds: &[&str], laws: &[&str]) -> Ask {
+fn proof_request(faults: u32, kinds: &[&str], laws: &[&str]) -> Ask {
     let owned = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>();
     let laws = ask::laws(&owned(laws)).expect("laws");
     Ask {
@@ -48,14 +48,14 @@ fn asked(faults: u32, kinds: &[&str], laws: &[&str]) -> Ask {
     }
 }
 
-fn proved_by(plan: &Scenario, ask: &Ask, jobs: usize, journal: &mut dyn Journal) -> Result<Proof, Failed> {
+fn try_prove(plan: &Scenario, ask: &Ask, jobs: usize, journal: &mut dyn Journal) -> Result<Proof, Failed> {
     let stop = AtomicBool::new(false);
     let mut work = Work { jobs, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal };
     prove(plan, ask, &mut work)
 }
 
-fn proved(plan: &Scenario, ask: &Ask) -> Proof {
-    proved_by(plan, ask, 2, &mut NoJournal).unwrap_or_else(|failed| panic!("{failed}"))
+fn run_proof(plan: &Scenario, ask: &Ask) -> Proof {
+    try_prove(plan, ask, 2, &mut NoJournal).unwrap_or_else(|failed| panic!("{failed}"))
 }
 
 fn as_json(proof: &Proof) -> String {
@@ -63,8 +63,8 @@ fn as_json(proof: &Proof) -> String {
 }
 
 #[test]
-fn with_three_masters_a_crash_of_another_while_one_is_replaced_breaks_quorum_and_the_file_replays_it() {
-    let proof = proved(&masters(3, ""), &asked(1, &["core"], &["etcd-quorum"]));
+fn etcd_crash_during_a_three_node_upgrade_breaks_quorum_and_replays() {
+    let proof = run_proof(&control_plane(3, ""), &proof_request(1, &["core"], &["etcd-quorum"]));
     assert_eq!(proof.verdict, Verdict::Refuted, "{}", proof.finding);
     let found = proof.counterexample.expect("a refutation has one");
     assert_eq!((found.faults, found.law.as_str()), (1, "etcd-quorum"));
@@ -78,20 +78,20 @@ fn with_three_masters_a_crash_of_another_while_one_is_replaced_breaks_quorum_and
 }
 
 #[test]
-fn five_masters_bear_one_fault_and_neither_two_nor_the_outage_of_a_zone() {
-    let plan = masters(5, "");
-    let one = proved(&plan, &asked(1, &["core"], &["etcd-quorum"]));
+fn five_etcd_members_survive_one_fault_but_not_two_or_a_zone_outage() {
+    let plan = control_plane(5, "");
+    let one = run_proof(&plan, &proof_request(1, &["core"], &["etcd-quorum"]));
     assert_eq!(one.verdict, Verdict::Holds, "{}", one.finding);
-    let two = proved(&plan, &asked(2, &["etcd-member-stop"], &["etcd-quorum"]));
+    let two = run_proof(&plan, &proof_request(2, &["etcd-member-stop"], &["etcd-quorum"]));
     assert_eq!(two.verdict, Verdict::Refuted, "{}", two.finding);
     assert_eq!(two.counterexample.map(|found| found.faults), Some(2));
-    let zone = proved(&plan, &asked(1, &["zone-outage"], &["etcd-quorum"]));
+    let zone = run_proof(&plan, &proof_request(1, &["zone-outage"], &["etcd-quorum"]));
     assert_eq!(zone.verdict, Verdict::Refuted, "{}", zone.finding);
 }
 
 #[test]
-fn a_branch_is_the_run_that_had_its_fault_from_the_start() {
-    let plan = masters(3, "");
+fn fault_added_to_a_cloned_run_equals_the_same_fault_in_the_scenario() {
+    let plan = control_plane(3, "");
     let kinds = [
         "orchestrator-crash",
         "node-power-off",
@@ -127,23 +127,23 @@ fn a_branch_is_the_run_that_had_its_fault_from_the_start() {
 }
 
 #[test]
-fn the_number_of_threads_changes_no_byte() {
-    let (plan, ask) = (masters(3, ""), asked(1, &["etcd-member-stop"], &[]));
-    let alone = proved_by(&plan, &ask, 1, &mut NoJournal).expect("a proof");
+fn proof_is_identical_for_any_number_of_threads() {
+    let (plan, ask) = (control_plane(3, ""), proof_request(1, &["etcd-member-stop"], &[]));
+    let alone = try_prove(&plan, &ask, 1, &mut NoJournal).expect("a proof");
     for jobs in [2, 8] {
-        let more = proved_by(&plan, &ask, jobs, &mut NoJournal).expect("a proof");
+        let more = try_prove(&plan, &ask, jobs, &mut NoJournal).expect("a proof");
         assert_eq!(as_json(&alone), as_json(&more), "{jobs} threads");
     }
 }
 
 /// A journal that stores finished batches and sets the stop flag after `after` of them.
-struct Killed<'s> {
+struct StoppingJournal<'s> {
     kept: Vec<(String, Tally)>,
     after: usize,
     stop: &'s AtomicBool,
 }
 
-impl Journal for Killed<'_> {
+impl Journal for StoppingJournal<'_> {
     fn known(&self, batch: &str) -> Option<Tally> {
         self.kept.iter().find(|(name, _)| name == batch).map(|(_, tally)| tally.clone())
     }
@@ -158,21 +158,21 @@ impl Journal for Killed<'_> {
 
 #[test]
 fn a_proof_that_was_stopped_and_resumed_gives_the_same_bytes() {
-    let (plan, ask) = (masters(3, ""), asked(1, &["scheduler-crash"], &["etcd-quorum"]));
-    let whole = proved(&plan, &ask);
+    let (plan, ask) = (control_plane(3, ""), proof_request(1, &["scheduler-crash"], &["etcd-quorum"]));
+    let whole = run_proof(&plan, &ask);
     for after in 1..whole.batches.len() {
         let stop = AtomicBool::new(false);
-        let mut journal = Killed { kept: Vec::new(), after, stop: &stop };
+        let mut journal = StoppingJournal { kept: Vec::new(), after, stop: &stop };
         let mut work = Work { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut journal };
         assert!(matches!(prove(&plan, &ask, &mut work), Err(Failed::Stopped)), "after {after} batches");
         stop.store(false, Ordering::Relaxed);
-        let resumed = proved_by(&plan, &ask, 2, &mut journal).expect("it goes on");
+        let resumed = try_prove(&plan, &ask, 2, &mut journal).expect("it goes on");
         assert_eq!(as_json(&whole), as_json(&resumed), "after {after} batches");
     }
 }
 
 /// Verifies a proof certificate by running all of its batches again, as `rollproof verify` does.
-fn checked(certificate: &Certificate) -> Result<(), String> {
+fn verify_certificate(certificate: &Certificate) -> Result<(), String> {
     let (plan, ask) = certificate.question().map_err(|unusable| unusable.to_string())?;
     if let Some(why) = certificate.forged(&plan) {
         return Err(why);
@@ -188,16 +188,16 @@ fn checked(certificate: &Certificate) -> Result<(), String> {
 }
 
 #[test]
-fn a_certificate_holds_until_somebody_changes_it() {
-    let (plan, ask) = (masters(3, ""), asked(1, &["scheduler-crash"], &["etcd-quorum"]));
-    let proof = proved(&plan, &ask);
+fn certificate_verifies_unless_it_is_tampered_with() {
+    let (plan, ask) = (control_plane(3, ""), proof_request(1, &["scheduler-crash"], &["etcd-quorum"]));
+    let proof = run_proof(&plan, &ask);
     assert_eq!(proof.verdict, Verdict::Holds, "{}", proof.finding);
     let sound = certificate(&plan, &ask, &proof);
-    assert_eq!(checked(&sound), Ok(()));
+    assert_eq!(verify_certificate(&sound), Ok(()));
     let refused = |change: &dyn Fn(&mut Certificate), says: &str| {
         let mut changed = sound.clone();
         change(&mut changed);
-        let why = checked(&changed).expect_err("it was changed");
+        let why = verify_certificate(&changed).expect_err("it was changed");
         assert!(why.contains(says), "{why}");
     };
     refused(&|it| it.batches[0].1.digest = "0".repeat(32), "differs");
@@ -220,15 +220,15 @@ fn a_certificate_holds_until_somebody_changes_it() {
 }
 
 #[test]
-fn a_proof_that_the_clock_cut_short_says_so_and_its_certificate_holds() {
-    let (plan, ask) = (masters(3, ""), asked(1, &["scheduler-crash"], &["etcd-quorum"]));
+fn proof_that_runs_out_of_time_is_undecided_and_still_verifies() {
+    let (plan, ask) = (control_plane(3, ""), proof_request(1, &["scheduler-crash"], &["etcd-quorum"]));
     let mut whole = false;
     for after in 0..50 {
         let (stop, looks) = (AtomicBool::new(false), AtomicU64::new(0));
         let over = || looks.fetch_add(1, Ordering::Relaxed) >= after;
         let mut work = Work { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &over, journal: &mut NoJournal };
         let proof = prove(&plan, &ask, &mut work).expect("a proof");
-        assert_eq!(checked(&certificate(&plan, &ask, &proof)), Ok(()), "after {after} looks");
+        assert_eq!(verify_certificate(&certificate(&plan, &ask, &proof)), Ok(()), "after {after} looks");
         if proof.verdict == Verdict::Holds {
             whole = true;
             break;
@@ -240,7 +240,7 @@ fn a_proof_that_the_clock_cut_short_says_so_and_its_certificate_holds() {
 }
 
 #[test]
-fn every_kind_at_every_target_reads_back_as_it_is_written() {
+fn every_fault_kind_and_target_round_trips_through_toml() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios/book-ch18.toml");
     let plan = scenario::load(std::path::Path::new(path), &[], None).unwrap_or_else(|refused| panic!("{refused}"));
     for aimed in Aimed::all(CATALOG, &plan.spec) {
@@ -257,18 +257,19 @@ fn every_kind_at_every_target_reads_back_as_it_is_written() {
 }
 
 #[test]
-fn a_setting_of_a_fault_that_the_scenario_gives_is_written_with_it() {
+fn fault_settings_round_trip_through_toml() {
     let cut = "[[fault]]\nkind = \"api-cut\"\nat = \"1m\"\nfrom_etcd = true\n";
-    let plan = masters(3, cut);
+    let plan = control_plane(3, cut);
     let keys = plan.faults[0].keys(&plan.spec);
-    let back = scenario::from_table("back", with_faults(&masters(3, ""), &[keys]), &Own::new()).expect("it reads");
+    let back =
+        scenario::from_table("back", with_faults(&control_plane(3, ""), &[keys]), &Own::new()).expect("it reads");
     assert!(back.faults[0].values.flag("from_etcd"));
 }
 
 #[test]
 fn a_refutation_by_a_fault_without_a_target_replays() {
-    let plan = masters(3, "[objective.faults.1]\ncompletion = \"must-complete\"\n");
-    let proof = proved(&plan, &asked(1, &["quota-refused"], &["completion"]));
+    let plan = control_plane(3, "[objective.faults.1]\ncompletion = \"must-complete\"\n");
+    let proof = run_proof(&plan, &proof_request(1, &["quota-refused"], &["completion"]));
     assert_eq!(proof.verdict, Verdict::Refuted, "{}", proof.finding);
     let found = proof.counterexample.expect("a refutation has one");
     let again = scenario::parse("counterexample.toml", &found.scenario, &[], None).expect("it is a scenario");
@@ -276,18 +277,18 @@ fn a_refutation_by_a_fault_without_a_target_replays() {
 }
 
 #[test]
-fn a_proof_that_could_place_no_fault_is_none() {
-    let without_target = proved(&masters(3, ""), &asked(1, &["pod-crash"], &["etcd-quorum"]));
+fn proof_that_injects_no_fault_is_undecided() {
+    let without_target = run_proof(&control_plane(3, ""), &proof_request(1, &["pod-crash"], &["etcd-quorum"]));
     assert_eq!(without_target.verdict, Verdict::Undecided, "{}", without_target.finding);
     assert!(without_target.undecided[0].contains("no fault was injected"), "{:?}", without_target.undecided);
     assert_eq!(without_target.scope.without_target, ["pod-crash"]);
 }
 
-fn compared(plans: &[(&str, Scenario)], seeds: u64) -> Comparison {
-    compared_until(&AtomicBool::new(false), plans, seeds).expect("a comparison")
+fn run_comparison(plans: &[(&str, Scenario)], seeds: u64) -> Comparison {
+    try_compare(&AtomicBool::new(false), plans, seeds).expect("a comparison")
 }
 
-fn compared_until(stop: &AtomicBool, plans: &[(&str, Scenario)], seeds: u64) -> Result<Comparison, Failed> {
+fn try_compare(stop: &AtomicBool, plans: &[(&str, Scenario)], seeds: u64) -> Result<Comparison, Failed> {
     let variants: Vec<Variant> =
         plans.iter().map(|(name, plan)| Variant { name: (*name).to_owned(), plan: plan.clone() }).collect();
     let journal = &mut NoJournal;
@@ -298,21 +299,24 @@ fn compared_until(stop: &AtomicBool, plans: &[(&str, Scenario)], seeds: u64) -> 
 /// Each run ends before it would check the stop flag, so the comparison has to check the flag itself.
 #[test]
 fn a_comparison_of_short_runs_can_be_stopped() {
-    let found = compared_until(&AtomicBool::new(true), &[("one", masters(3, ""))], 4);
+    let found = try_compare(&AtomicBool::new(true), &[("one", control_plane(3, ""))], 4);
     assert!(matches!(found, Err(Failed::Stopped)));
 }
 
 #[test]
-fn a_plan_that_never_ends_is_not_the_best_one() {
-    let endless = masters(3, "[limits]\nhorizon = \"4m\"\n");
-    let found = compared(&[("endless", endless), ("whole", masters(3, ""))], 4);
+fn unfinished_upgrade_ranks_below_a_completed_one() {
+    let endless = control_plane(3, "[limits]\nhorizon = \"4m\"\n");
+    let found = run_comparison(&[("endless", endless), ("whole", control_plane(3, ""))], 4);
     assert_eq!((found.rows[0].refuted, found.rows[1].refuted), (0, 0), "neither is refuted");
     assert_eq!((found.rows[0].name.as_str(), found.rows[0].completed, found.rows[1].completed), ("whole", 4, 0));
 }
 
 #[test]
-fn the_correction_counts_all_pairs_of_plans_not_only_those_with_the_best() {
-    let found = compared(&[("one", masters(1, "")), ("three", masters(3, "")), ("two", masters(2, ""))], 8);
+fn holm_correction_counts_all_pairs_of_variants() {
+    let found = run_comparison(
+        &[("one", control_plane(1, "")), ("three", control_plane(3, "")), ("two", control_plane(2, ""))],
+        8,
+    );
     assert_eq!((found.rows[0].name.as_str(), found.rows[1].refuted, found.rows[2].refuted), ("three", 8, 8));
     // Two pairs differ on all eight seeds (p = 2 / 2^8), and the two losers do not differ (p = 1). Holm's correction
     // multiplies by three.
@@ -320,8 +324,8 @@ fn the_correction_counts_all_pairs_of_plans_not_only_those_with_the_best() {
 }
 
 #[test]
-fn a_plan_wins_only_where_luck_alone_would_hardly_rank_it_first() {
-    let found = |seeds| compared(&[("one", masters(1, "")), ("three", masters(3, ""))], seeds);
+fn variant_wins_only_with_a_significant_difference() {
+    let found = |seeds| run_comparison(&[("one", control_plane(1, "")), ("three", control_plane(3, ""))], seeds);
     let (enough, few) = (found(8), found(3));
     assert_eq!((enough.rows[0].name.as_str(), enough.ties.len()), ("three", 0));
     assert_eq!((few.rows[0].name.as_str(), few.ties.len()), ("three", 1));
@@ -333,15 +337,15 @@ fn a_plan_wins_only_where_luck_alone_would_hardly_rank_it_first() {
 
 #[test]
 fn a_plan_does_not_win_against_itself() {
-    let found = compared(&[("one", masters(3, "")), ("same", masters(3, ""))], 8);
+    let found = run_comparison(&[("one", control_plane(3, "")), ("same", control_plane(3, ""))], 8);
     assert_eq!(found.ties.len(), 1);
     assert!(found.ties[0].ranked_by.is_none() && found.ties[0].differs.is_empty(), "{:?}", found.ties);
 }
 
 #[test]
-fn names_of_compared_plans_stay_distinct_and_whole_in_any_window() {
+fn variant_names_are_never_truncated_at_any_terminal_width() {
     let names = ["max_unavailable=1", "max_unavailable=3"];
-    let found = compared(&names.map(|name| (name, masters(3, ""))), 1);
+    let found = run_comparison(&names.map(|name| (name, control_plane(3, ""))), 1);
     let rows = |page: &str, name: &str| page.lines().filter(|line| line.starts_with(&format!("  {name} "))).count();
     for (columns, in_tables) in [(60, ["#1", "#2"]), (80, names), (160, names)] {
         let page = compare_text::within(&found, columns, false);
@@ -362,20 +366,20 @@ fn a_rollout_that_makes_no_progress_can_be_explained() {
 }
 
 #[test]
-fn too_few_seeds_leave_the_question_open_and_say_so() {
-    let ask = Ask { seeds: 5, ..asked(0, &[], &[]) };
-    let proof = proved(&masters(3, ""), &ask);
+fn too_few_seeds_give_undecided_with_a_hint() {
+    let ask = Ask { seeds: 5, ..proof_request(0, &[], &[]) };
+    let proof = run_proof(&control_plane(3, ""), &ask);
     assert_eq!(proof.verdict, Verdict::Undecided);
     assert!(proof.undecided[0].contains("5 runs with no fault"), "{:?}", proof.undecided);
     assert!(proof.undecided[0].contains("raise --seeds"), "{:?}", proof.undecided);
 }
 
 #[test]
-fn an_objective_for_one_fault_is_the_scenarios_own_where_it_has_one() {
-    let ask = asked(1, &["etcd-member-stop"], &[]);
-    let lenient = masters(3, "[objective.faults.1]\nquorum_breaks = 1\nmax_exposed = \"any\"\n");
-    let strict = proved(&masters(3, ""), &ask);
-    let lenient = proved(&lenient, &ask);
+fn scenarios_single_fault_objective_overrides_the_default() {
+    let ask = proof_request(1, &["etcd-member-stop"], &[]);
+    let lenient = control_plane(3, "[objective.faults.1]\nquorum_breaks = 1\nmax_exposed = \"any\"\n");
+    let strict = run_proof(&control_plane(3, ""), &ask);
+    let lenient = run_proof(&lenient, &ask);
     assert_eq!((strict.verdict, lenient.verdict), (Verdict::Refuted, Verdict::Holds), "{}", lenient.finding);
     assert_eq!((strict.objectives[1].own, lenient.objectives[1].own), (false, true));
     assert_eq!(strict.counterexample.map(|found| found.law).as_deref(), Some("etcd-quorum"));
@@ -383,19 +387,20 @@ fn an_objective_for_one_fault_is_the_scenarios_own_where_it_has_one() {
 
 /// If no workload has a volume, `volume-stuck` has no target, and the proof's scope says so.
 #[test]
-fn a_volume_is_stuck_only_where_there_are_volumes() {
-    let proof = proved(&masters(3, ""), &asked(1, &["volume-stuck"], &[]));
+fn volume_stuck_fault_has_no_target_without_volumes() {
+    let proof = run_proof(&control_plane(3, ""), &proof_request(1, &["volume-stuck"], &[]));
     assert_eq!((proof.verdict, proof.scope.without_target), (Verdict::Undecided, vec!["volume-stuck"]));
 }
 
 /// With a fault rate, each number of faults is weighted by its Poisson probability, and sampling continues even if one
 /// fault refutes the plan.
 #[test]
-fn numbers_of_faults_are_weighed_by_how_likely_they_are() {
-    let plan = masters(3, "");
-    let asked = |rate| Ask { seeds: 1_000, bound: 0.01, faults_per_hour: rate, ..asked(1, &["etcd-member-stop"], &[]) };
-    let rare = proved(&plan, &asked(Some(0.01))).weighed.expect("it was asked for");
-    let often = proved(&plan, &asked(Some(2.0))).weighed.expect("it was asked for");
+fn fault_counts_are_weighted_by_their_poisson_probability() {
+    let plan = control_plane(3, "");
+    let asked =
+        |rate| Ask { seeds: 1_000, bound: 0.01, faults_per_hour: rate, ..proof_request(1, &["etcd-member-stop"], &[]) };
+    let rare = run_proof(&plan, &asked(Some(0.01))).weighed.expect("it was asked for");
+    let often = run_proof(&plan, &asked(Some(2.0))).weighed.expect("it was asked for");
     let chances = |weighed: &rollproof::prove::weighing::Weighed| {
         weighed.parts.iter().map(|part| part.chance).chain([weighed.more]).sum::<f64>()
     };
@@ -407,10 +412,10 @@ fn numbers_of_faults_are_weighed_by_how_likely_they_are() {
         assert!(found.parts[1].fails[0] > 0.2 && found.parts[1].fails[1] < 0.8, "{found:?}");
     }
     assert!(often.fails[0] > 10.0 * rare.fails[0] && rare.fails[1] < 0.01, "{rare:?} {often:?}");
-    assert!(proved(&plan, &asked(None)).weighed.is_none());
+    assert!(run_proof(&plan, &asked(None)).weighed.is_none());
 }
 
-fn proved_in(plan: &Scenario, ask: &Ask, manner: Manner) -> Proof {
+fn prove_with(plan: &Scenario, ask: &Ask, manner: Manner) -> Proof {
     let (stop, journal) = (AtomicBool::new(false), &mut NoJournal);
     let mut work = Work { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal };
     prove_within(plan, ask, manner, &mut work).unwrap_or_else(|failed| panic!("{failed}"))
@@ -418,24 +423,28 @@ fn proved_in(plan: &Scenario, ask: &Ask, manner: Manner) -> Proof {
 
 /// The results of the single-fault stage: refuting fault kinds, violated invariants, longest time at risk, most lost
 /// requests and lowest etcd failure tolerance.
-fn found(proof: &Proof) -> (Vec<&String>, Vec<&String>, u64, u64, Option<i64>) {
+fn single_fault_results(proof: &Proof) -> (Vec<&String>, Vec<&String>, u64, u64, Option<i64>) {
     let tally = &proof.stages[1].tally;
     let kinds = tally.by_kind.iter().filter(|(_, counts)| counts.refuted > 0).map(|(kind, _)| kind).collect();
     (kinds, tally.by_law.keys().collect(), tally.exposed_max, tally.lost_max, tally.margin_min)
 }
 
 #[test]
-fn a_fault_that_is_followed_until_it_is_over_finds_what_whole_runs_find() {
+fn stopping_runs_at_recovery_finds_the_same_failures_as_full_runs() {
     let app = "[[node_pool]]\nname = \"workers\"\ncount = 3\n[[node_pool]]\nname = \"clients\"\ncount = 1\n\
                upgrade = false\nruns_apps = false\n[app.web]\nreplicas = 3\npre_stop = \"10s\"\ngrace = \"60s\"\n\
                on_sigterm = \"drain\"\nreadiness = { period = \"2s\" }\n\
                pdb = { max_unavailable = 1 }\ntraffic.users = { from = \"pool:clients\", rps = 20 }\n";
-    let ask = asked(1, &["node-power-off", "pod-delete", "api-server-crash"], &[]);
+    let ask = proof_request(1, &["node-power-off", "pod-delete", "api-server-crash"], &[]);
     for strategy in ["kops-1.15", "kubeadm", "gke-surge"] {
-        let plan = masters_by(Some(strategy), 3, app);
-        let short = proved_in(&plan, &ask, Manner::default());
-        let whole = proved_in(&plan, &ask, Manner { reach: Reach::Every, ..Manner::default() });
-        assert_eq!((short.verdict, found(&short)), (whole.verdict, found(&whole)), "{strategy}");
+        let plan = control_plane_with(Some(strategy), 3, app);
+        let short = prove_with(&plan, &ask, Manner::default());
+        let whole = prove_with(&plan, &ask, Manner { reach: Reach::Every, ..Manner::default() });
+        assert_eq!(
+            (short.verdict, single_fault_results(&short)),
+            (whole.verdict, single_fault_results(&whole)),
+            "{strategy}"
+        );
         assert!(short.stages[1].tally.followed > 0 && whole.stages[1].tally.followed == 0, "{strategy}");
         assert!(short.stages[1].tally.events < whole.stages[1].tally.events, "{strategy}");
     }
@@ -443,32 +452,33 @@ fn a_fault_that_is_followed_until_it_is_over_finds_what_whole_runs_find() {
 
 /// A deleted pod leaves stale conntrack entries on its clients' nodes, which lose requests minutes later.
 #[test]
-fn a_fault_is_not_over_while_connection_tracking_leads_to_what_it_took() {
+fn stale_conntrack_entries_keep_a_run_from_stopping_early() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios/flaws/drained-without-controllers-repaired.toml");
     let plan = scenario::load(std::path::Path::new(path), &[], None).unwrap_or_else(|refused| panic!("{refused}"));
-    let ask = Ask { bound: 0.2, ..asked(1, &["pod-delete"], &[]) };
-    let short = proved_in(&plan, &ask, Manner::default());
-    let whole = proved_in(&plan, &ask, Manner { reach: Reach::Every, ..Manner::default() });
-    assert_eq!(found(&short), found(&whole));
+    let ask = Ask { bound: 0.2, ..proof_request(1, &["pod-delete"], &[]) };
+    let short = prove_with(&plan, &ask, Manner::default());
+    let whole = prove_with(&plan, &ask, Manner { reach: Reach::Every, ..Manner::default() });
+    assert_eq!(single_fault_results(&short), single_fault_results(&whole));
 }
 
 #[test]
-fn a_fault_that_nothing_in_the_plan_would_show_ends_its_run() {
+fn run_stops_early_if_the_fault_cannot_affect_the_upgrade() {
     // kOps replaces nodes and never reboots one.
-    let plan = masters_by(Some("kops-1.15"), 3, "[[node_pool]]\nname = \"workers\"\ncount = 3\n");
-    let stage = |kind| proved_in(&plan, &asked(1, &[kind], &["completion"]), Manner::default()).stages.swap_remove(1);
+    let plan = control_plane_with(Some("kops-1.15"), 3, "[[node_pool]]\nname = \"workers\"\ncount = 3\n");
+    let stage =
+        |kind| prove_with(&plan, &proof_request(1, &[kind], &["completion"]), Manner::default()).stages.swap_remove(1);
     let (hangs, off) = (stage("reboot-never-returns").tally, stage("node-power-off").tally);
     assert_eq!((hangs.refuted, hangs.runs), (0, off.runs));
     assert!(hangs.followed > off.followed && hangs.events < off.events, "{hangs:?} {off:?}");
 }
 
 #[test]
-fn the_restart_of_a_proxy_is_over_as_it_strikes_unless_requests_pass_its_rules() {
+fn kube_proxy_restart_is_simulated_on_only_if_clients_use_its_node() {
     let events = |clients: &str, kind: &str| {
         let path = crate::common::path("book-ch18");
         let from = format!("app.web.traffic.new.from=\"{clients}\"");
         let plan = rollproof::scenario::load(&path, &[from], None).expect("it loads");
-        proved(&plan, &Ask { seeds: 1, ..asked(1, &[kind], &["completion"]) }).stages[1].tally.events
+        run_proof(&plan, &Ask { seeds: 1, ..proof_request(1, &[kind], &["completion"]) }).stages[1].tally.events
     };
     // kOps never reboots a node, so `reboot-never-returns` runs end at the injection and serve as the reference.
     let is_spared =
@@ -477,10 +487,11 @@ fn the_restart_of_a_proxy_is_over_as_it_strikes_unless_requests_pass_its_rules()
 }
 
 #[test]
-fn fail_fast_ends_with_the_first_batch_that_refutes_and_its_certificate_holds() {
-    let (plan, ask) = (masters(3, ""), Ask { seeds: 400, bound: 0.02, ..asked(1, &["core"], &["etcd-quorum"]) });
-    let first = proved_in(&plan, &ask, Manner { fail_fast: true, ..Manner::default() });
-    let all = proved(&plan, &ask);
+fn fail_fast_stops_at_the_first_refuting_batch_and_verifies() {
+    let (plan, ask) =
+        (control_plane(3, ""), Ask { seeds: 400, bound: 0.02, ..proof_request(1, &["core"], &["etcd-quorum"]) });
+    let first = prove_with(&plan, &ask, Manner { fail_fast: true, ..Manner::default() });
+    let all = run_proof(&plan, &ask);
     assert_eq!((first.verdict, all.verdict), (Verdict::Refuted, Verdict::Refuted));
     assert!(first.stages[1].tally.runs < all.stages[1].tally.runs);
     // Fail-fast injects faults before it has run most of the fault-free seeds.
@@ -488,21 +499,24 @@ fn fail_fast_ends_with_the_first_batch_that_refutes_and_its_certificate_holds() 
     assert!(first.counterexample.as_ref().is_some_and(|found| found.shrunk.is_empty()), "as it was found");
     let kept = certificate(&plan, &ask, &first);
     let (again, asked) = kept.question().expect("it is ours");
-    assert_eq!(kept.disagreement(&proved_in(&again, &asked, kept.manner())), None);
+    assert_eq!(kept.disagreement(&prove_with(&again, &asked, kept.manner())), None);
 }
 
 #[test]
 fn fail_fast_tries_the_worst_kinds_first_and_leaves_out_none() {
-    let ask = Ask { seeds: 1, ..asked(1, &["etcd-slow-disk", "node-flapping"], &["etcd-quorum"]) };
-    let hurried = |plan| proved_in(&plan, &ask, Manner { fail_fast: true, ..Manner::default() }).stages.remove(1).tally;
-    assert_eq!(hurried(masters(3, "")).by_kind.keys().collect::<Vec<_>>(), ["node-flapping"]);
-    let (hurried, whole) = (hurried(masters(5, "")), proved(&masters(5, ""), &ask).stages.remove(1).tally);
+    let ask = Ask { seeds: 1, ..proof_request(1, &["etcd-slow-disk", "node-flapping"], &["etcd-quorum"]) };
+    let hurried =
+        |plan| prove_with(&plan, &ask, Manner { fail_fast: true, ..Manner::default() }).stages.remove(1).tally;
+    assert_eq!(hurried(control_plane(3, "")).by_kind.keys().collect::<Vec<_>>(), ["node-flapping"]);
+    let (hurried, whole) =
+        (hurried(control_plane(5, "")), run_proof(&control_plane(5, ""), &ask).stages.remove(1).tally);
     assert_eq!((hurried.refuted, hurried.by_kind, hurried.events), (0, whole.by_kind, whole.events));
 }
 
 #[test]
-fn a_counterexample_is_shown_as_it_is_when_the_time_ends_while_it_is_made_smaller() {
-    let (plan, ask) = (masters(3, "[[node_pool]]\nname = \"w\"\ncount = 1\n"), asked(1, &["core"], &["etcd-quorum"]));
+fn counterexample_stays_unminimized_if_time_runs_out() {
+    let (plan, ask) =
+        (control_plane(3, "[[node_pool]]\nname = \"w\"\ncount = 1\n"), proof_request(1, &["core"], &["etcd-quorum"]));
     let stop = AtomicBool::new(false);
     let progress = |what: &str, _, _| _ = stop.fetch_or(what.contains("minimizing"), Ordering::Relaxed);
     let over = || stop.load(Ordering::Relaxed);
@@ -512,34 +526,35 @@ fn a_counterexample_is_shown_as_it_is_when_the_time_ends_while_it_is_made_smalle
         &mut Work { jobs: 2, progress: &progress, stop: &stop, over: &over, journal: &mut NoJournal },
     );
     let shrunk = |proof: Proof| proof.counterexample.expect("it is refuted").shrunk;
-    assert!(shrunk(late.expect("it answers")).is_empty() && !shrunk(proved(&plan, &ask)).is_empty());
+    assert!(shrunk(late.expect("it answers")).is_empty() && !shrunk(run_proof(&plan, &ask)).is_empty());
 }
 
 #[test]
-fn many_apps_leave_a_counterexample_in_few_tries() {
+fn minimization_removes_many_workloads_in_few_tries() {
     let apps: String =
         (0..60).map(|app| format!("[app.a{app}]\nreplicas = 1\ncpu = \"1m\"\nmemory = \"1Mi\"\n")).collect();
-    let plan = masters(3, &format!("[[node_pool]]\nname = \"w\"\ncount = 1\nupgrade = false\n{apps}"));
-    let found =
-        proved(&plan, &asked(1, &["etcd-member-stop"], &["etcd-quorum"])).counterexample.expect("it is refuted");
+    let plan = control_plane(3, &format!("[[node_pool]]\nname = \"w\"\ncount = 1\nupgrade = false\n{apps}"));
+    let found = run_proof(&plan, &proof_request(1, &["etcd-member-stop"], &["etcd-quorum"]))
+        .counterexample
+        .expect("it is refuted");
     assert!(found.shrunk[0] == "removed 60 of 60 workloads" && found.tries < 60, "{:?} {}", found.shrunk, found.tries);
 }
 
 /// With more than 400,000 injection points, a run stops as soon as no workload is degraded by the fault any more.
 #[test]
-fn the_shortcuts_of_a_large_proof_find_what_its_sample_of_whole_runs_finds() {
+fn shortened_runs_of_a_large_proof_agree_with_the_full_run_sample() {
     let app = |app| {
         format!(
             "[app.a{app}]\nreplicas = 4\ncpu = \"10m\"\nmemory = \"1Mi\"\npre_stop = \"10s\"\non_sigterm = \"drain\"\n\
              readiness = {{ period = \"2s\" }}\npdb = {{ max_unavailable = 1 }}\n"
         )
     };
-    let plan = masters_by(
+    let plan = control_plane_with(
         Some("eks-managed"),
         3,
         &("[[node_pool]]\nname = \"w\"\ncount = 8\n".to_owned() + &(0..48).map(app).collect::<String>()),
     );
-    let proof = proved(&plan, &Ask { bound: 0.5, ..asked(1, &["pod-delete", "pod-crash"], &[]) });
+    let proof = run_proof(&plan, &Ask { bound: 0.5, ..proof_request(1, &["pod-delete", "pod-crash"], &[]) });
     let (stage, found) = (&proof.stages[1], Shortcuts::of(&proof.batches));
     assert!(stage.placements_before > Some(WHOLE) && stage.tally.runs < 2_000, "{:?}", stage.placements_before);
     assert!(stage.tally.followed * 2 > stage.tally.runs, "{} of {}", stage.tally.followed, stage.tally.runs);
@@ -548,11 +563,11 @@ fn the_shortcuts_of_a_large_proof_find_what_its_sample_of_whole_runs_finds() {
 }
 
 #[test]
-fn a_proof_that_holds_names_a_fault_of_the_scenario_that_never_struck() {
+fn passing_proof_names_a_scenario_fault_that_was_never_injected() {
     let next = |at: &str| {
         let plan =
-            masters(3, &format!("[[fault]]\nkind = \"scheduler-crash\"\ntarget = \"master-1\"\nat = \"{at}\"\n"));
-        let proof = proved(&plan, &asked(0, &[], &[]));
+            control_plane(3, &format!("[[fault]]\nkind = \"scheduler-crash\"\ntarget = \"master-1\"\nat = \"{at}\"\n"));
+        let proof = run_proof(&plan, &proof_request(0, &[], &[]));
         assert_eq!(proof.verdict, Verdict::Holds);
         proof.next.concat()
     };

@@ -5,7 +5,7 @@ use std::process::{Command, Output, Stdio};
 
 use crate::common;
 
-const MASTERS: &str = r#"schema = 1
+const CONTROL_PLANE_SCENARIO: &str = r#"schema = 1
 name = "masters"
 [cluster]
 version = { from = "1.14.10", to = "1.15.7" }
@@ -18,7 +18,7 @@ name = "kops-1.15"
 
 fn command(folder: &Path, arguments: &str) -> Command {
     let mut command = common::rollproof();
-    std::fs::write(folder.join("masters.toml"), MASTERS).expect("there is room");
+    std::fs::write(folder.join("masters.toml"), CONTROL_PLANE_SCENARIO).expect("there is room");
     command.args(arguments.split(' ')).current_dir(folder);
     command
 }
@@ -34,7 +34,7 @@ fn text(bytes: &[u8]) -> String {
 const QUORUM: &str = "prove masters.toml --laws etcd-quorum --bound 0.1 --seeds 50";
 
 #[test]
-fn every_answer_has_its_exit_code() {
+fn prove_exit_code_reflects_the_verdict_or_error() {
     let folder = tempfile::tempdir().expect("there is room");
     let ends = |arguments: &str| output(folder.path(), arguments).status.code();
     assert_eq!(ends(&format!("{QUORUM} --faults 0")), Some(0));
@@ -49,7 +49,7 @@ fn every_answer_has_its_exit_code() {
 }
 
 #[test]
-fn a_refutation_leaves_a_file_that_replays_a_certificate_that_holds_and_a_chain_to_explain() {
+fn refuted_proof_can_be_replayed_verified_and_explained() {
     let folder = tempfile::tempdir().expect("there is room");
     let proof = output(folder.path(), &format!("{QUORUM} --kinds etcd-member-stop"));
     let page = text(&proof.stdout);
@@ -68,7 +68,7 @@ fn a_refutation_leaves_a_file_that_replays_a_certificate_that_holds_and_a_chain_
 }
 
 #[test]
-fn weighed_numbers_of_faults_stand_on_the_page_and_in_a_certificate_that_holds() {
+fn failure_probability_is_reported_and_its_certificate_verifies() {
     let folder = tempfile::tempdir().expect("there is room");
     let asked = "prove masters.toml --kinds etcd-member-stop --bound 0.05 --seeds 200 --faults-per-hour 0.5";
     let page = text(&output(folder.path(), asked).stdout);
@@ -84,7 +84,7 @@ fn weighed_numbers_of_faults_stand_on_the_page_and_in_a_certificate_that_holds()
 }
 
 #[test]
-fn a_proof_that_is_interrupted_ends_with_130_and_keeps_what_was_finished() {
+fn interrupted_proof_exits_130_and_keeps_finished_batches() {
     let folder = tempfile::tempdir().expect("there is room");
     let long = "prove masters.toml --faults 0 --bound 0.000001 --seeds 100000000";
     let mut child =
@@ -110,17 +110,17 @@ fn checksum(text: &str) -> String {
 }
 
 /// The only result folder under the directory `output`.
-fn home(folder: &Path, output: &str) -> PathBuf {
+fn result_folder(folder: &Path, output: &str) -> PathBuf {
     let mut homes = std::fs::read_dir(folder.join(output).join("masters")).expect("it is there").flatten();
     homes.next().expect("a folder").path()
 }
 
 #[test]
-fn a_finished_batch_that_no_run_repeats_is_an_internal_error_with_its_seed_and_faults() {
+fn irreproducible_saved_batch_is_an_internal_error_naming_seed_and_faults() {
     let folder = tempfile::tempdir().expect("there is room");
     let arguments = format!("{QUORUM} --kinds etcd-member-stop");
     assert_eq!(output(folder.path(), &arguments).status.code(), Some(1));
-    let path = home(folder.path(), "output").join("state.jsonl");
+    let path = result_folder(folder.path(), "output").join("state.jsonl");
     let state = std::fs::read_to_string(&path).expect("it is there");
     let forged = state.lines().map(|line| match line.split_once(' ') {
         Some((sum, text)) if sum.len() == 8 => {
@@ -137,10 +137,10 @@ fn a_finished_batch_that_no_run_repeats_is_an_internal_error_with_its_seed_and_f
 }
 
 #[test]
-fn a_certificate_whose_run_nobody_can_repeat_does_not_hold_whichever_batches_are_run_again() {
+fn forged_counterexample_fails_verification_at_any_sampling_rate() {
     let folder = tempfile::tempdir().expect("there is room");
     assert_eq!(output(folder.path(), &format!("{QUORUM} --kinds etcd-member-stop")).status.code(), Some(1));
-    let path = home(folder.path(), "output").join("certificate.json");
+    let path = result_folder(folder.path(), "output").join("certificate.json");
     let sound = std::fs::read_to_string(&path).expect("it is there");
     let forged = sound.replace("\"law\": \"etcd-quorum\"", "\"law\": \"version-skew\"");
     assert_ne!(sound, forged);
@@ -158,7 +158,7 @@ fn a_proof_gives_the_same_bytes_for_any_number_of_threads_and_after_a_kill() {
     let proved = |out: &str, jobs: u32| {
         let ended = output(folder.path(), &format!("{LONG} --out {out} --jobs {jobs}"));
         assert_eq!(ended.status.code(), Some(0), "{}", text(&ended.stderr));
-        let home = home(folder.path(), out);
+        let home = result_folder(folder.path(), out);
         let bytes = |name: &str| std::fs::read(home.join(name)).expect("it is written");
         (ended.stdout, bytes("certificate.json"), bytes("result.json"), bytes("report.txt"))
     };
@@ -181,13 +181,16 @@ fn a_proof_gives_the_same_bytes_for_any_number_of_threads_and_after_a_kill() {
     child.kill().expect("it is killed");
     assert_eq!(child.wait().expect("it ends").code(), None, "it was killed before it ended");
     let kept = finished();
-    assert!(!home(folder.path(), "killed").join("result.json").exists(), "a result is written when all is done");
+    assert!(
+        !result_folder(folder.path(), "killed").join("result.json").exists(),
+        "a result is written when all is done"
+    );
     assert_eq!(proved("killed", 2), whole);
     assert!(finished() > kept, "it went on");
 }
 
 #[test]
-fn comparisons_of_other_plans_or_more_seeds_have_folders_of_their_own() {
+fn comparisons_with_different_inputs_get_separate_folders() {
     let folder = tempfile::tempdir().expect("there is room");
     for what in ["3,5 --seeds 4", "3,5 --seeds 8", "1,3 --seeds 4", "3,5 --seeds 4"] {
         let arguments = format!("compare masters.toml --vary cluster.control_plane.replicas={what}");
@@ -213,7 +216,7 @@ fn two_plans_are_compared_on_the_same_seeds() {
 }
 
 #[test]
-fn parts_of_a_proof_are_joined_into_the_bytes_of_one() {
+fn merged_proof_shards_equal_an_unsharded_proof() {
     let folder = tempfile::tempdir().expect("there is room");
     let ask = format!("{QUORUM} --kinds core");
     let ends = |arguments: &str| output(folder.path(), arguments);
@@ -230,12 +233,12 @@ fn parts_of_a_proof_are_joined_into_the_bytes_of_one() {
     std::fs::rename(&kept, folder.path().join("joined")).expect("it is there");
     let whole = ends(&ask);
     assert_eq!((joined.status.code(), text(&joined.stdout)), (Some(1), text(&whole.stdout)));
-    let (own, theirs) = (files(&kept), files(&folder.path().join("joined")));
+    let (own, theirs) = (read_tree(&kept), read_tree(&folder.path().join("joined")));
     assert!(own.len() > 4 && own == theirs, "{:?} {:?}", own.keys(), theirs.keys());
 }
 
 /// The contents of all files under a folder, by relative path.
-fn files(folder: &Path) -> std::collections::BTreeMap<PathBuf, Vec<u8>> {
+fn read_tree(folder: &Path) -> std::collections::BTreeMap<PathBuf, Vec<u8>> {
     let mut found = std::collections::BTreeMap::new();
     let mut folders = vec![folder.to_owned()];
     while let Some(next) = folders.pop() {

@@ -11,7 +11,7 @@ use crate::common::run;
 
 /// One hour without an upgrade, in which each etcd member crashes once per `every` on average and stays down for
 /// `lasting`.
-fn crashing(masters: u32, every: &str, lasting: &str) -> Scenario {
+fn etcd_crash_scenario(masters: u32, every: &str, lasting: &str) -> Scenario {
     let text = format!(
         r#"
 schema = 1
@@ -35,7 +35,7 @@ lasting = "{lasting}"
     scenario::parse("crashing", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"))
 }
 
-fn estimated(plan: &Scenario, effort: u64, replicates: u64, jobs: usize) -> RareFound {
+fn estimate_quorum_loss(plan: &Scenario, effort: u64, replicates: u64, jobs: usize) -> RareFound {
     let ask = RareAsk { distance: Distance::EtcdQuorum, effort, replicates, confidence: 0.999, bound: None };
     let stop = AtomicBool::new(false);
     let mut work = Work { jobs, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
@@ -45,8 +45,8 @@ fn estimated(plan: &Scenario, effort: u64, replicates: u64, jobs: usize) -> Rare
 /// Without repair, each of seven members is independently down at the end with probability 1 - exp(-1/50). The fourth
 /// failure breaks quorum: a binomial tail of 5.3e-6, or about one in 200,000 plain runs.
 #[test]
-fn a_loss_of_quorum_of_five_in_a_million_is_found_with_its_known_probability() {
-    let found = estimated(&crashing(7, "50h", "never"), 60, 40, 2);
+fn rare_quorum_loss_estimate_matches_the_exact_probability() {
+    let found = estimate_quorum_loss(&etcd_crash_scenario(7, "50h", "never"), 60, 40, 2);
     let down = -libm::expm1(-1.0 / 50.0);
     let term = |(choose, n): (f64, f64)| choose * libm::pow(down, n) * libm::pow(1.0 - down, 7.0 - n);
     let known: f64 = [(35.0, 4.0), (21.0, 5.0), (7.0, 6.0), (1.0, 7.0)].into_iter().map(term).sum();
@@ -58,7 +58,7 @@ fn a_loss_of_quorum_of_five_in_a_million_is_found_with_its_known_probability() {
 /// With more than one fault per run, the estimate comes from splitting, which has one level for each lost member.
 #[test]
 fn frequent_faults_are_estimated_by_splitting() {
-    let found = estimated(&crashing(7, "6h", "never"), 40, 20, 2);
+    let found = estimate_quorum_loss(&etcd_crash_scenario(7, "6h", "never"), 40, 20, 2);
     let down = -libm::expm1(-1.0 / 6.0);
     let known = rollproof::statistics::binomial::at_least(4, 7, down);
     assert!(found.interval[0] <= known && known <= found.interval[1], "{known:e}: {found:?}");
@@ -67,7 +67,7 @@ fn frequent_faults_are_estimated_by_splitting() {
 
 #[test]
 fn an_event_that_never_occurs_gets_an_upper_bound_that_survives_json() {
-    let found = estimated(&crashing(5, "90d", "1s"), 20, 10, 2);
+    let found = estimate_quorum_loss(&etcd_crash_scenario(5, "90d", "1s"), 20, 10, 2);
     let json: serde_json::Value = serde_json::from_str(&rollproof::report::json::render(&found)).unwrap();
     assert_eq!(json["probability"], 0.0);
     assert!((1e-9..2e-4).contains(&json["interval"][1].as_f64().unwrap()), "{json}");
@@ -75,16 +75,16 @@ fn an_event_that_never_occurs_gets_an_upper_bound_that_survives_json() {
 
 #[test]
 fn the_estimate_does_not_depend_on_the_number_of_threads() {
-    let plan = crashing(3, "20h", "10m");
-    let [one, three] = [1, 3].map(|jobs| estimated(&plan, 40, 7, jobs));
+    let plan = etcd_crash_scenario(3, "20h", "10m");
+    let [one, three] = [1, 3].map(|jobs| estimate_quorum_loss(&plan, 40, 7, jobs));
     assert_eq!(one, three);
     assert!(one.probability > 0.0, "{one:?}");
 }
 
 /// A member with a mean uptime of 10 min and a downtime of 1 min crashes 60 / 11 times an hour on average.
 #[test]
-fn a_fault_comes_as_often_as_its_rate_says_and_mends_in_between() {
-    let mut text = scenario::resolved(&crashing(1, "10m", "1m")).to_owned();
+fn recurring_fault_fires_at_its_rate_and_recovers_in_between() {
+    let mut text = scenario::resolved(&etcd_crash_scenario(1, "10m", "1m")).to_owned();
     text = text.replace("target = \"each\"", "target = \"master-1\"");
     let plan = scenario::parse("crashing", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"));
     let breaks: u64 = (1..=200).map(|seed| run(&plan, seed).etcd.expect("it is shown").quorum_breaks).sum();
@@ -93,8 +93,8 @@ fn a_fault_comes_as_often_as_its_rate_says_and_mends_in_between() {
 }
 
 #[test]
-fn each_has_a_luck_of_its_own_and_one_moment_strikes_all() {
-    let rated = crashing(3, "20h", "10m");
+fn target_each_expands_to_every_member_and_at_hits_all_at_once() {
+    let rated = etcd_crash_scenario(3, "20h", "10m");
     assert_eq!(rated.faults.len(), 3);
     let at_once = scenario::resolved(&rated).replace("every = \"20h\"", "at = \"10m\"");
     let plan = scenario::parse("at once", &at_once, &[], None).unwrap_or_else(|refused| panic!("{refused}"));
@@ -103,15 +103,15 @@ fn each_has_a_luck_of_its_own_and_one_moment_strikes_all() {
 }
 
 #[test]
-fn a_rate_and_a_moment_exclude_each_other_and_say_so() {
-    let text =
-        scenario::resolved(&crashing(3, "20h", "10m")).replace("every = \"20h\"", "every = \"20h\"\nat = \"5m\"");
+fn fault_keys_every_and_at_are_mutually_exclusive() {
+    let text = scenario::resolved(&etcd_crash_scenario(3, "20h", "10m"))
+        .replace("every = \"20h\"", "every = \"20h\"\nat = \"5m\"");
     let refused = scenario::parse("both", &text, &[], None).expect_err("both");
     assert!(refused.to_string().contains("a recurring fault (`every`) cannot also set `at`"), "{refused}");
 }
 
 #[test]
-fn the_command_answers_by_its_exit_code_against_a_bound() {
+fn rare_exit_code_says_whether_the_probability_is_below_the_bound() {
     let exit = |arguments: &[&str]| {
         let ran = Command::new(env!("CARGO_BIN_EXE_rollproof")).args(["rare"]).args(arguments).output();
         let ran = ran.unwrap_or_else(|error| panic!("{error}"));
@@ -119,7 +119,7 @@ fn the_command_answers_by_its_exit_code_against_a_bound() {
     };
     let directory = tempfile::tempdir().unwrap_or_else(|error| panic!("{error}"));
     let path = directory.path().join("crashing.toml");
-    let text = scenario::resolved(&crashing(1, "1h", "1m")).to_owned();
+    let text = scenario::resolved(&etcd_crash_scenario(1, "1h", "1m")).to_owned();
     std::fs::write(&path, text).unwrap_or_else(|error| panic!("{error}"));
     let path = path.to_string_lossy().into_owned();
     let small = ["--effort", "50", "--replicates", "8"];
@@ -136,8 +136,9 @@ fn the_command_answers_by_its_exit_code_against_a_bound() {
 
 /// Identical recurring faults must use separate random streams, or they would always fire together.
 #[test]
-fn two_rates_of_one_kind_at_one_target_have_each_a_luck_of_their_own() {
-    let one = scenario::resolved(&crashing(1, "10m", "1s")).replace("target = \"each\"", "target = \"master-1\"");
+fn identical_recurring_faults_fire_independently() {
+    let one =
+        scenario::resolved(&etcd_crash_scenario(1, "10m", "1s")).replace("target = \"each\"", "target = \"master-1\"");
     let fault = one.find("[[fault]]").expect("there is one");
     let end = one[fault + 9..].find("\n[").map_or(one.len(), |end| fault + 9 + end);
     let two = format!("{}\n{}", one, &one[fault..end]);
@@ -150,8 +151,8 @@ fn two_rates_of_one_kind_at_one_target_have_each_a_luck_of_their_own() {
 }
 
 #[test]
-fn an_etcd_that_nobody_sees_has_no_probability() {
-    let text = scenario::resolved(&crashing(3, "20h", "10m")).to_owned();
+fn quorum_loss_estimate_is_rejected_for_a_managed_control_plane() {
+    let text = scenario::resolved(&etcd_crash_scenario(3, "20h", "10m")).to_owned();
     let plan = scenario::parse("hidden", &text, &[], Some("gke-surge")).unwrap_or_else(|refused| panic!("{refused}"));
     let refused = Distance::named("etcd-quorum", &plan).expect_err("hidden");
     assert!(refused.to_string().contains("etcd is not observable"), "{refused}");

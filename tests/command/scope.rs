@@ -63,7 +63,7 @@ spec: {{selector: {{app: {name}}}, ports: [{{port: 80}}]}}
     )
 }
 
-fn budget(name: &str) -> String {
+fn pdb_manifest(name: &str) -> String {
     format!(
         "---\napiVersion: policy/v1\nkind: PodDisruptionBudget\nmetadata: {{name: {name}}}\n\
          spec: {{maxUnavailable: 1, selector: {{matchLabels: {{app: {name}}}}}}}\n"
@@ -77,13 +77,13 @@ struct Input {
 }
 
 /// The exit code and the output of a command. `text` is stdout and stderr, with single spaces between words.
-struct Ran {
+struct CommandOutput {
     code: i32,
     stdout: String,
     text: String,
 }
 
-impl Ran {
+impl CommandOutput {
     fn json(&self) -> Json {
         serde_json::from_str(&self.stdout).expect("valid JSON")
     }
@@ -103,18 +103,18 @@ impl Input {
     }
 
     /// Runs `command` on the input file, with more `options`.
-    fn run(&self, command: &[&str], options: &[&str]) -> Ran {
+    fn run(&self, command: &[&str], options: &[&str]) -> CommandOutput {
         self.execute(&[&command[..1], &[self.file], &command[1..], options].concat(), &[])
     }
 
-    fn execute(&self, arguments: &[&str], variables: &[(&str, &str)]) -> Ran {
+    fn execute(&self, arguments: &[&str], variables: &[(&str, &str)]) -> CommandOutput {
         let mut command = common::rollproof();
         command.args(arguments).envs(variables.iter().copied()).current_dir(self.home.path());
         let output = command.output().expect("the command starts");
         let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
         let all = format!("{stdout} {}", String::from_utf8_lossy(&output.stderr));
         let text = all.split_whitespace().collect::<Vec<_>>().join(" ");
-        Ran { code: output.status.code().expect("an exit code"), stdout, text }
+        CommandOutput { code: output.status.code().expect("an exit code"), stdout, text }
     }
 
     /// A file of the only result in the directory `out`.
@@ -204,7 +204,7 @@ fn certificates_and_shards_keep_gaps_and_their_acceptance() {
 #[test]
 fn an_assumption_that_would_flip_the_verdict_names_its_workload_and_option() {
     // Without a PodDisruptionBudget, drains do not wait for the replacements of `bare` to start.
-    let input = Input::new("app.yaml", &[workload("bare", ""), workload("safe", ""), budget("safe")].concat());
+    let input = Input::new("app.yaml", &[workload("bare", ""), workload("safe", ""), pdb_manifest("safe")].concat());
     let ran = input.run(&["run"], &["--no-out", "-o", "json"]);
     assert_eq!(ran.code, 0, "{}", ran.text);
     let start_up = &ran.assumptions("start-up")[0];
@@ -217,13 +217,13 @@ fn an_assumption_that_would_flip_the_verdict_names_its_workload_and_option() {
 #[test]
 fn a_start_up_time_that_the_liveness_probe_rules_out_is_not_tested() {
     let live = workload("web", "livenessProbe: {tcpSocket: {port: 80}, periodSeconds: 5}");
-    let ran = Input::new("app.yaml", &(live + &budget("web"))).run(&["run"], &["--no-out", "-o", "json"]);
+    let ran = Input::new("app.yaml", &(live + &pdb_manifest("web"))).run(&["run"], &["--no-out", "-o", "json"]);
     assert_eq!(ran.assumptions("start-up")[0]["flips_verdict"], false, "{}", ran.text);
 }
 
 #[test]
 fn strict_fails_on_an_assumption_until_its_value_is_set() {
-    let input = Input::new("app.yaml", &(workload("web", "") + &budget("web")));
+    let input = Input::new("app.yaml", &(workload("web", "") + &pdb_manifest("web")));
     let ran = input.run(&["run"], &["--no-out", "--strict"]);
     assert_eq!(ran.code, 3, "{}", ran.text);
     let assumed = "ASSUMED Clients of workload `web` open a new connection for each request";
@@ -293,7 +293,7 @@ fn a_violation_that_only_the_assumed_load_balancer_causes_is_an_assumption() {
 #[test]
 fn the_local_traffic_policy_behind_an_unknown_load_balancer_is_a_flagged_assumption() {
     let local = workload("web", "").replace("ports: [", "type: LoadBalancer, externalTrafficPolicy: Local, ports: [");
-    let input = Input::new("web.yaml", &(local.replace("seconds: 10", "seconds: 2") + &budget("web")));
+    let input = Input::new("web.yaml", &(local.replace("seconds: 10", "seconds: 2") + &pdb_manifest("web")));
     let ran = input.run(&["run"], &["--strategy", "kubeadm", "-o", "json"]);
     let assumption = &ran.assumptions("load-balancer")[0];
     assert_eq!((ran.code, &assumption["flips_verdict"]), (0, &json!(true)), "{}", ran.text);
@@ -312,7 +312,7 @@ fn every_command_says_that_no_request_is_judged_and_lists_existing_problems() {
 }
 
 #[test]
-fn a_budget_that_selects_no_pods_is_printed_before_the_result() {
-    let ran = Input::new("app.yaml", &(workload("web", "") + &budget("wbe"))).run(&["check"], &[]);
+fn pdb_that_selects_no_pods_is_reported() {
+    let ran = Input::new("app.yaml", &(workload("web", "") + &pdb_manifest("wbe"))).run(&["check"], &[]);
     assert!(ran.text.contains("wbe selects no pods"), "{}", ran.text);
 }

@@ -7,7 +7,7 @@ use rollproof::world::spec::OnSigterm::{self, CloseIdle, Drain, Exit, Ignore};
 use crate::common;
 
 /// The SIGTERM behaviour that the import assumes for a pod spec with these fields, behind a Service.
-fn assumed(pod: &str) -> OnSigterm {
+fn assumed_sigterm_behaviour(pod: &str) -> OnSigterm {
     let text = format!(
         "{{apiVersion: apps/v1, kind: Deployment, metadata: {{name: web}},\n\
          spec: {{selector: {{matchLabels: {{a: b}}}},\n\
@@ -47,15 +47,19 @@ fn the_command_image_and_stop_signal_decide_the_assumed_reaction() {
         ("image: app, command: [dumb-init, python3, -m, uvicorn, 'app:app']", CloseIdle),
         ("image: app, command: [uvicorn], lifecycle: {stopSignal: SIGKILL}", Exit),
     ] {
-        assert_eq!(assumed(&format!("containers: [{{name: web, {container}}}]")), expected, "{container}");
+        assert_eq!(
+            assumed_sigterm_behaviour(&format!("containers: [{{name: web, {container}}}]")),
+            expected,
+            "{container}"
+        );
     }
     let node = "{name: web, image: app, command: [node, server.js]}";
-    assert_eq!(assumed(&format!("shareProcessNamespace: true, containers: [{node}]")), Exit);
-    assert_eq!(assumed(&format!("containers: [{node}, {{name: proxy, image: nginx}}]")), CloseIdle);
+    assert_eq!(assumed_sigterm_behaviour(&format!("shareProcessNamespace: true, containers: [{node}]")), Exit);
+    assert_eq!(assumed_sigterm_behaviour(&format!("containers: [{node}, {{name: proxy, image: nginx}}]")), CloseIdle);
 }
 
 /// Three replicas with a PodDisruptionBudget; `keys` are further keys of the workload.
-fn upgrade(keys: &str) -> Scenario {
+fn upgrade_scenario(keys: &str) -> Scenario {
     let text = format!(
         "schema = 1\ncluster.version = {{ from = \"1.33\", to = \"1.34\" }}\ncluster.control_plane.replicas = 1\n\
          strategy.name = \"kubeadm\"\nnode_pool = [{{ name = \"workers\", count = 3 }}, \
@@ -74,7 +78,8 @@ fn time_at_risk(plan: &Scenario, seed: u64) -> f64 {
 fn a_draining_server_does_not_wait_for_the_spare_connections_of_a_pool() {
     let clients = "pre_stop = \"10s\"\ntraffic.users.connections = \"kept-alive\"\n\
                    traffic.users.pool = \"last-used\"\ntraffic.users.idempotent = false";
-    let [drain, close_idle] = ["drain", "close-idle"].map(|it| upgrade(&format!("on_sigterm = \"{it}\"\n{clients}")));
+    let [drain, close_idle] =
+        ["drain", "close-idle"].map(|it| upgrade_scenario(&format!("on_sigterm = \"{it}\"\n{clients}")));
     for seed in 1..=8 {
         assert_eq!(time_at_risk(&drain, seed), 0.0, "seed {seed}");
     }
@@ -83,6 +88,6 @@ fn a_draining_server_does_not_wait_for_the_spare_connections_of_a_pool() {
 
 #[test]
 fn a_sidecar_ends_the_requests_of_a_server_that_ignores_sigterm() {
-    assert_eq!(time_at_risk(&upgrade("on_sigterm = \"ignore\""), 1), 0.0);
-    assert!(time_at_risk(&upgrade("on_sigterm = \"ignore\"\nsidecar = {}"), 1) > 0.0);
+    assert_eq!(time_at_risk(&upgrade_scenario("on_sigterm = \"ignore\""), 1), 0.0);
+    assert!(time_at_risk(&upgrade_scenario("on_sigterm = \"ignore\"\nsidecar = {}"), 1) > 0.0);
 }

@@ -20,10 +20,10 @@ fn cluster(strategy: &str, more: &str) -> Scenario {
          pdb = {{ max_unavailable = 1 }}\ntraffic.users = {{ from = \"pool:clients\", rps = 50 }}\n\
          [strategy]\nname = \"{strategy}\"\n{more}"
     );
-    changed(&text, &[])
+    parse_with(&text, &[])
 }
 
-fn changed(text: &str, sets: &[&str]) -> Scenario {
+fn parse_with(text: &str, sets: &[&str]) -> Scenario {
     let sets: Vec<String> = sets.iter().map(|set| (*set).to_owned()).collect();
     scenario::parse("shop.toml", text, &sets, None).unwrap_or_else(|refused| panic!("{refused}\n{text}"))
 }
@@ -33,14 +33,14 @@ fn with_work<T>(ask: impl FnOnce(&mut Work<'_>) -> T) -> T {
     ask(&mut Work { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal })
 }
 
-fn advised(plan: &Scenario, keep: &[&str]) -> Advice {
+fn run_advise(plan: &Scenario, keep: &[&str]) -> Advice {
     let mut question = Question::default();
     (question.seeds, question.keep) = (20, keep.iter().map(|path| (*path).to_owned()).collect());
     with_work(|work| advise(plan, &question, work)).expect("it ends")
 }
 
 #[test]
-fn a_cluster_at_rest_loses_nothing() {
+fn idle_cluster_loses_no_requests() {
     let mut looked_at = 0;
     for shipped in shipped::ALL {
         let sets = ["limits.horizon=\"8m\"".to_owned()];
@@ -64,17 +64,17 @@ fn a_cluster_at_rest_loses_nothing() {
 }
 
 #[test]
-fn a_limit_that_never_binds_changes_nothing() {
+fn unreached_concurrency_limit_does_not_change_the_result() {
     let plan = cluster("eks-managed", "");
     let text = scenario::document(&plan).replace("pre_stop = \"15s\"\n", "");
-    let without = run(&changed(&text, &[]), 3);
-    let with = run(&changed(&text, &["app.web.concurrency=1000000"]), 3);
+    let without = run(&parse_with(&text, &[]), 3);
+    let with = run(&parse_with(&text, &["app.web.concurrency=1000000"]), 3);
     assert!(without.requests.lost > 0, "there is something that could change");
     assert_eq!(with.requests, without.requests);
 }
 
 #[test]
-fn an_app_without_users_that_does_not_come_back_refutes() {
+fn evicted_bare_pod_violates_availability_even_without_clients() {
     let bare = "[app.worker]\nkind = \"Pod\"\n";
     let outcome = run(&cluster("eks-managed", bare), 1);
     assert_eq!(outcome.verdict, Verdict::Refuted);
@@ -88,7 +88,7 @@ fn an_app_without_users_that_does_not_come_back_refutes() {
 }
 
 #[test]
-fn what_comes_back_late_is_no_stall() {
+fn long_quota_outage_delays_the_upgrade_without_stalling_it() {
     for lasting in ["20m", "33m", "36m", "2h"] {
         let fault = format!("[[fault]]\nkind = \"quota-refused\"\nat = \"9m\"\nlasting = \"{lasting}\"\n");
         let outcome = run(&cluster("gke-surge", &fault), 1);
@@ -97,7 +97,7 @@ fn what_comes_back_late_is_no_stall() {
 }
 
 #[test]
-fn a_key_of_an_objective_for_faults_leaves_the_others_as_they_are_without_it() {
+fn setting_one_fault_objective_key_keeps_the_other_defaults() {
     let of = |keys: &str| cluster("kops", &format!("[objective.faults.1]\n{keys}")).objective_with_faults[0].1.clone();
     let (empty, quorum) = (of(""), of("quorum_breaks = 2\n"));
     assert_eq!((empty.max_lost, quorum.quorum_breaks), (None, Some(2)));
@@ -105,30 +105,31 @@ fn a_key_of_an_objective_for_faults_leaves_the_others_as_they_are_without_it() {
     assert_eq!(of("max_lost = 3\n").completion, empty.completion);
 }
 
-fn asked(kinds: &[&str]) -> Ask {
+fn single_fault_request(kinds: &[&str]) -> Ask {
     let kinds: Vec<String> = kinds.iter().map(|kind| (*kind).to_owned()).collect();
     let kinds = ask::kinds(&kinds).expect("kinds");
     Ask { faults: 1, kinds, laws: None, seeds: 20, bound: 0.2, confidence: 0.9, statics: false, faults_per_hour: None }
 }
 
 #[test]
-fn a_plan_does_not_answer_for_what_a_fault_costs_on_any_day() {
+fn harm_that_a_fault_causes_without_an_upgrade_does_not_refute() {
     let plan = cluster("none", "[limits]\nhorizon = \"20m\"\n");
-    let proof = with_work(|work| prove(&plan, &asked(&["node-power-off", "pod-delete"]), work)).expect("it ends");
+    let proof = with_work(|work| prove(&plan, &single_fault_request(&["node-power-off", "pod-delete"]), work))
+        .expect("it ends");
     assert_eq!(proof.verdict, Verdict::Holds, "{}", proof.finding);
     let day = proof.quiet_day.iter().find(|day| day.faults == "node-power-off").expect("it costs something");
     assert!((30.0..240.0).contains(&day.exposed_s) && !day.lasts, "{day:?}");
 }
 
 #[test]
-fn a_plan_answers_for_what_it_adds_and_the_smaller_problem_holds_without_its_fault() {
+fn extra_harm_refutes_and_the_counterexample_needs_its_fault() {
     // With only two workers, losing one while the other is drained takes down the last pod.
-    let plan = changed(&scenario::document(&cluster("kops", "")).replace("count = 4", "count = 2"), &[]);
-    let proof = with_work(|work| prove(&plan, &asked(&["node-power-off"]), work)).expect("it ends");
+    let plan = parse_with(&scenario::document(&cluster("kops", "")).replace("count = 4", "count = 2"), &[]);
+    let proof = with_work(|work| prove(&plan, &single_fault_request(&["node-power-off"]), work)).expect("it ends");
     assert_eq!(proof.verdict, Verdict::Refuted, "{}", proof.finding);
     let found = proof.counterexample.expect("a refutation has one");
     assert!(proof.finding.contains(&found.plans_own.message), "the headline speaks of this plan: {}", proof.finding);
-    let small = changed(&found.scenario, &[]);
+    let small = parse_with(&found.scenario, &[]);
     assert_eq!((run(&small, found.seed).verdict, small.faults.len()), (Verdict::Refuted, 1));
     let mut calm = small;
     calm.faults.clear();
@@ -137,16 +138,16 @@ fn a_plan_answers_for_what_it_adds_and_the_smaller_problem_holds_without_its_fau
 }
 
 #[test]
-fn advice_applied_does_what_it_says() {
+fn applied_advice_holds_and_every_change_is_needed() {
     for strategy in ["eks-managed", "gke-surge", "kops"] {
         let careless = scenario::document(&cluster(strategy, ""))
             .replace("pre_stop = \"15s\"\n", "")
             .replace("on_sigterm = \"drain\"\n", "")
             .replace("readiness = {}\n", "");
-        let plan = changed(&careless, &["app.web.replicas=1"]);
-        let advice = advised(&plan, &[]);
+        let plan = parse_with(&careless, &["app.web.replicas=1"]);
+        let advice = run_advise(&plan, &[]);
         assert!(advice.before.failing > 0 && advice.holds() && !advice.changes.is_empty(), "{strategy}: {advice:#?}");
-        let applied = changed(&advice.document, &[]);
+        let applied = parse_with(&advice.document, &[]);
         for seed in 1..=20 {
             assert_eq!(run(&applied, seed).verdict, Verdict::Holds, "{strategy}, seed {seed}");
         }
@@ -159,13 +160,13 @@ fn advice_applied_does_what_it_says() {
 
 #[test]
 fn a_cluster_that_is_never_healthy_gets_no_advice_and_no_verdict() {
-    let plan = changed(&scenario::document(&cluster("kops", "")), &["app.web.cpu=1900", "app.web.replicas=9"]);
+    let plan = parse_with(&scenario::document(&cluster("kops", "")), &["app.web.cpu=1900", "app.web.replicas=9"]);
     let failed = with_work(|work| advise(&plan, &Question::default(), work)).expect_err("its pods find no room");
     assert!(failed.to_string().contains("never became healthy"), "{failed}");
 }
 
 #[test]
-fn a_search_for_advice_ends_when_it_is_told_to() {
+fn advise_honours_the_stop_flag() {
     let stop = std::sync::atomic::AtomicBool::new(true);
     let mut work = Work { jobs: 1, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
     let ended = advise(&cluster("kops", ""), &Question::default(), &mut work);
@@ -173,11 +174,11 @@ fn a_search_for_advice_ends_when_it_is_told_to() {
 }
 
 #[test]
-fn advice_leaves_what_it_is_told_to_keep() {
+fn advice_does_not_change_kept_keys() {
     let plan = scenario::document(&cluster("eks-managed", "")).replace("pre_stop = \"15s\"\n", "");
-    let free = advised(&changed(&plan, &[]), &[]);
+    let free = run_advise(&parse_with(&plan, &[]), &[]);
     assert!(free.changes.iter().any(|change| change.path == "app.web.pre_stop"), "{free:#?}");
-    let bound = advised(&changed(&plan, &[]), &["app.web"]);
+    let bound = run_advise(&parse_with(&plan, &[]), &["app.web"]);
     assert!(bound.changes.iter().all(|change| !change.path.starts_with("app.web")), "{bound:#?}");
     assert!(!bound.holds() && !bound.remains.is_empty());
 }
@@ -186,16 +187,16 @@ fn advice_leaves_what_it_is_told_to_keep() {
 #[test]
 fn two_pods_with_one_volume_on_two_nodes_are_never_healthy() {
     let plan = cluster("kops", "[app.ci]\nreplicas = 2\nspread = \"one-per-host\"\nvolume = {}\n");
-    let plan = changed(&scenario::document(&plan), &["node_pool.workers.zones=1"]);
+    let plan = parse_with(&scenario::document(&plan), &["node_pool.workers.zones=1"]);
     let ran = rollproof::sim::run(&plan, 1, rollproof::sim::Watch::default());
     let error = ran.map(|_| "it runs").expect_err("the second pod waits for ever").to_string();
     assert!(error.contains("one ReadWriteOnce volume, which is attached to another node"), "{error}");
 }
 
 #[test]
-fn where_one_pod_has_one_volume_advice_says_what_stands_in_the_way() {
+fn advice_explains_why_a_single_volume_workload_cannot_scale() {
     let database = "[app.db]\nreadiness = {}\nvolume = {}\ntraffic.users = { from = \"pool:clients\", rps = 10 }\n";
-    let advice = advised(&cluster("eks-managed", database), &[]);
+    let advice = run_advise(&cluster("eks-managed", database), &[]);
     assert!(!advice.holds());
     assert!(advice.changes.iter().all(|change| change.path != "app.db.replicas"), "{advice:#?}");
     let remains = advice.remains.iter().find(|remains| remains.of == "db").expect("it remains");
@@ -205,10 +206,10 @@ fn where_one_pod_has_one_volume_advice_says_what_stands_in_the_way() {
 /// A kubelet that loses its connection between posting a pod's status and seeing the watch event must still correct the
 /// pod's Ready condition after it reconnects.
 #[test]
-fn a_pod_that_became_ready_just_before_its_machine_was_cut_off_is_ready_again_after_it() {
+fn pod_that_became_ready_just_before_a_node_partition_is_ready_after_it() {
     let text = scenario::document(&cluster("none", "[limits]\nhorizon = \"15m\"\n"));
     let alone = ["app.web.replicas=1", "app.web.restart_at=\"2m\""];
-    let calm = common::finished(&changed(&text, &alone), 1, true);
+    let calm = common::finished(&parse_with(&text, &alone), 1, true);
     let ready = |record: &&rollproof::observe::trace::Record| {
         record.at.secs_f64() > 121.0
             && matches!(record.fact, rollproof::world::fact::Fact::PodReady { ready: true, .. })
@@ -217,14 +218,14 @@ fn a_pod_that_became_ready_just_before_its_machine_was_cut_off_is_ready_again_af
     let at = records.iter().find(ready).expect("the new pod").at.nanos() / 1_000_000;
     for (machine, after) in (1..=4).flat_map(|machine| (0..30).step_by(3).map(move |after| (machine, after))) {
         let cut = format!("fault=[{{kind=\"node-link-cut\",target=\"workers-{machine}\",at=\"{}ms\"}}]", at + after);
-        let outcome = run(&changed(&text, &[alone[0], alone[1], &cut]), 1);
+        let outcome = run(&parse_with(&text, &[alone[0], alone[1], &cut]), 1);
         let lasting = outcome.reasons.iter().find(|reason| reason.law == "availability");
         assert!(lasting.is_none(), "workers-{machine}, {after} ms after it was Ready: {lasting:?}");
     }
 }
 
 #[test]
-fn a_path_to_keep_that_leads_nowhere_is_answered_with_the_nearest() {
+fn unknown_keep_path_gets_a_suggestion() {
     let plan = cluster("eks-managed", "");
     let mut question = Question::default();
     question.keep = ["app.web.replcas", "strategy", "app.web", "app.web.load_balancer.external_traffic_policy", "app"]
@@ -236,17 +237,17 @@ fn a_path_to_keep_that_leads_nowhere_is_answered_with_the_nearest() {
 }
 
 #[test]
-fn a_proof_ends_with_the_batch_that_refutes() {
+fn proof_stops_sampling_after_a_refuting_batch() {
     let careless = scenario::document(&cluster("eks-managed", "")).replace("pre_stop = \"15s\"\n", "");
-    let asked = Ask { faults: 0, seeds: 100_000, bound: 0.05, ..asked(&[]) };
-    let proof = with_work(|work| prove(&changed(&careless, &[]), &asked, work)).expect("it ends");
+    let asked = Ask { faults: 0, seeds: 100_000, bound: 0.05, ..single_fault_request(&[]) };
+    let proof = with_work(|work| prove(&parse_with(&careless, &[]), &asked, work)).expect("it ends");
     let runs: u64 = proof.stages.iter().map(|stage| stage.tally.runs).sum();
     assert_eq!(proof.verdict, Verdict::Refuted);
     assert!(runs < 2_000, "{runs} runs, though the first ones refute");
 }
 
 #[test]
-fn a_strategys_cloud_decides_what_the_scenario_leaves_open_and_the_report_says_so() {
+fn strategy_selects_cloud_defaults_and_the_report_lists_them() {
     let balanced = "[app.shop]\nservice = \"LoadBalancer\"\n";
     let of = |strategy: &str| run(&cluster(strategy, balanced), 1).presets.join(", ");
     assert!(of("gke-surge").contains("`google` load balancers for Services"), "{}", of("gke-surge"));

@@ -13,7 +13,7 @@ use rollproof::strategy::machinery::{Plan, Run};
 use rollproof::strategy::{StrategyEntry, Target};
 use rollproof::world::disturbance::Disturbance;
 
-fn team() -> ScenarioBuilder {
+fn base_builder() -> ScenarioBuilder {
     let users = Traffic::new("users").from("pool:clients").connections("new").rps(50);
     let web = App::new("web").replicas(2).grace("60s").on_sigterm("drain").spread("hosts").max_unavailable(1);
     Scenario::builder("team")
@@ -26,9 +26,9 @@ fn team() -> ScenarioBuilder {
 }
 
 #[test]
-fn a_built_scenario_is_written_as_a_file_that_runs_alike() {
+fn built_scenario_round_trips_through_toml() {
     let fault = Fault::new("node-power-off").target("host-of:web-0").at("2m").lasting("never");
-    let built = team().fault(fault).set("app.web.cpu=250").build().expect("it is valid");
+    let built = base_builder().fault(fault).set("app.web.cpu=250").build().expect("it is valid");
     let read = Scenario::from_toml(&document(&built)).expect("what was built reads back");
     assert_eq!(built.hash, read.hash);
     assert_eq!(built.faults.len(), 1);
@@ -43,19 +43,20 @@ fn a_built_scenario_is_written_as_a_file_that_runs_alike() {
 
 #[test]
 fn a_builder_reports_all_that_is_wrong_at_once() {
-    let wrong = team().app(App::new("web").pre_stop("soon")).strategy("kopps").build().expect_err("two mistakes");
+    let wrong =
+        base_builder().app(App::new("web").pre_stop("soon")).strategy("kopps").build().expect_err("two mistakes");
     let said = wrong.to_string();
     assert!(said.contains("soon") && said.contains("kopps"), "{said}");
 }
 
 #[test]
-fn a_name_that_is_no_bare_key_is_refused_and_never_panics() {
-    assert!(team().app(App::new("a\n[x]\u{1b}\"")).build().is_err());
+fn builder_rejects_an_invalid_name_without_panicking() {
+    assert!(base_builder().app(App::new("a\n[x]\u{1b}\"")).build().is_err());
 }
 
 #[test]
-fn a_question_that_has_no_answer_is_an_error() {
-    let plan = team().build().expect("it is valid");
+fn invalid_prove_and_compare_arguments_are_errors() {
+    let plan = base_builder().build().expect("it is valid");
     let (kinds, laws) = (ask::kinds(&[]).expect("none"), None);
     let asked =
         Ask { faults: 0, kinds, laws, seeds: 0, bound: 0.1, confidence: 0.95, statics: false, faults_per_hour: None };
@@ -63,13 +64,13 @@ fn a_question_that_has_no_answer_is_an_error() {
     assert!(matches!(plan.compare(&[], 1, 0.95), Err(Unanswered::Mistaken(_))));
 }
 
-fn keeps_both() -> Law {
+fn two_ready_pods_invariant() -> Law {
     Law::always("web keeps both pods", |truth| truth.ready("web") >= Some(2))
 }
 
 #[test]
-fn a_law_of_ones_own_refutes_at_its_moment_with_its_chain_whether_or_not_history_is_kept() {
-    let strict = team().build().expect("it is valid").with_law(keeps_both());
+fn custom_invariant_refutes_at_the_same_time_with_or_without_a_trace() {
+    let strict = base_builder().build().expect("it is valid").with_law(two_ready_pods_invariant());
     let plain = strict.run(1).expect("it runs");
     let traced = sim::run(&strict, 1, Watch { trace: true, ..Watch::default() }).expect("it runs").outcome;
     let broken = |outcome: &Outcome| {
@@ -82,14 +83,14 @@ fn a_law_of_ones_own_refutes_at_its_moment_with_its_chain_whether_or_not_history
 }
 
 /// A scenario that meets its objectives.
-fn sound() -> Scenario {
+fn passing_scenario() -> Scenario {
     let ready = "app.web.readiness={period='2s',failure_threshold=2}";
-    team().set("app.web.pre_stop='10s'").set(ready).build().expect("it is valid")
+    base_builder().set("app.web.pre_stop='10s'").set(ready).build().expect("it is valid")
 }
 
 #[test]
-fn what_must_be_so_eventually_refutes_at_the_end_and_what_must_have_been_so_leaves_a_run_undecided() {
-    let with = |law| sound().with_law(law).run(1).expect("it runs");
+fn unmet_eventually_refutes_and_unmet_sometimes_is_undecided() {
+    let with = |law| passing_scenario().with_law(law).run(1).expect("it runs");
     let never = with(Law::eventually("ten pods", |truth| truth.ready("web") >= Some(10)));
     assert_eq!((never.verdict, never.reasons[0].at_s), (Verdict::Refuted, never.sim_seconds));
     let vacuous = with(Law::sometimes("a broken quorum", |truth| truth.etcd_margin() < 0));
@@ -101,8 +102,8 @@ fn what_must_be_so_eventually_refutes_at_the_end_and_what_must_have_been_so_leav
 }
 
 #[test]
-fn a_proof_goes_by_laws_of_ones_own_and_its_counterexample_breaks_one() {
-    let strict = sound().with_law(keeps_both());
+fn proof_checks_custom_invariants() {
+    let strict = passing_scenario().with_law(two_ready_pods_invariant());
     let kinds = ask::kinds(&[]).expect("none");
     let asked = Ask {
         faults: 0,
@@ -119,7 +120,7 @@ fn a_proof_goes_by_laws_of_ones_own_and_its_counterexample_breaks_one() {
     assert_eq!((proof.verdict, found.law.as_str()), (Verdict::Refuted, "web keeps both pods"));
 }
 
-static HANDS: StrategyEntry = StrategyEntry {
+static IDLE_STRATEGY: StrategyEntry = StrategyEntry {
     entry: &Entry {
         name: "hands-off",
         about: "Waits, and is done.",
@@ -132,7 +133,7 @@ static HANDS: StrategyEntry = StrategyEntry {
     hides_etcd: false,
 };
 
-static CABLE: FaultEntry = FaultEntry {
+static CABLE_FAULT: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "pulled-cable",
         about: "Somebody pulls a cable.",
@@ -150,8 +151,8 @@ static CABLE: FaultEntry = FaultEntry {
 };
 
 #[test]
-fn a_strategy_of_ones_own_runs_and_is_known_to_whatever_reads_the_plan_again() {
-    let plan = team().own_strategy(&HANDS).build().expect("it is valid");
+fn custom_strategy_runs_and_must_be_supplied_to_reparse_the_scenario() {
+    let plan = base_builder().own_strategy(&IDLE_STRATEGY).build().expect("it is valid");
     let outcome = plan.run(1).expect("it runs");
     assert_eq!((outcome.verdict, outcome.strategy.as_str()), (Verdict::Holds, "hands-off"));
     assert!((outcome.upgrade.seconds - 300.0).abs() < 1e-9, "without a `start` time counts from 0");
@@ -163,8 +164,8 @@ fn a_strategy_of_ones_own_runs_and_is_known_to_whatever_reads_the_plan_again() {
 }
 
 #[test]
-fn a_kind_of_fault_of_ones_own_is_enumerated_shrunk_and_stands_in_the_certificate() {
-    let plan = team().own_fault(&CABLE).law(keeps_both()).own_strategy(&HANDS);
+fn custom_fault_is_enumerated_and_recorded_in_the_certificate() {
+    let plan = base_builder().own_fault(&CABLE_FAULT).law(two_ready_pods_invariant()).own_strategy(&IDLE_STRATEGY);
     let plan = plan.set("objective.faults.1={max_lost=0}").build().expect("it is valid");
     let kinds = ask::kinds_with(&["pulled-cable".to_owned()], &plan.own).expect("its kind");
     let laws = Some(vec!["no-loss"]);
@@ -183,11 +184,11 @@ fn a_kind_of_fault_of_ones_own_is_enumerated_shrunk_and_stands_in_the_certificat
 }
 
 #[test]
-fn entries_that_cannot_be_used_are_mistakes_of_the_plan() {
-    static TAKEN: StrategyEntry = StrategyEntry {
+fn invalid_custom_strategy_entry_is_a_scenario_error() {
+    static DUPLICATE_NAME: StrategyEntry = StrategyEntry {
         entry: &Entry { name: "kops", about: "Not kops.", details: "", settings: &[], sources: &[] },
-        ..HANDS
+        ..IDLE_STRATEGY
     };
-    let said = team().own_strategy(&TAKEN).build().expect_err("two mistakes").to_string();
+    let said = base_builder().own_strategy(&DUPLICATE_NAME).build().expect_err("two mistakes").to_string();
     assert!(said.contains("two strategies are named `kops`") && said.contains("lacks a description"), "{said}");
 }

@@ -6,7 +6,7 @@ use rollproof::sim::Outcome;
 use crate::common::{assert_conserved, run};
 
 /// Runs two pods on four nodes behind a load balancer. `rest` is further TOML, such as a fault.
-fn outcome(balancer: &str, rest: &str, seed: u64) -> Outcome {
+fn run_behind_balancer(balancer: &str, rest: &str, seed: u64) -> Outcome {
     let text = format!(
         r#"
 schema = 1
@@ -35,17 +35,17 @@ traffic.users = {{ from = "outside", rps = 50 }}
 }
 
 #[test]
-fn with_a_local_policy_nothing_is_lost_while_nothing_happens() {
+fn local_traffic_policy_loses_nothing_in_an_idle_cluster() {
     for preset in ["elb-classic", "nlb"] {
         let balancer = format!("preset = \"{preset}\", external_traffic_policy = \"Local\"");
-        let outcome = outcome(&balancer, "", 1);
+        let outcome = run_behind_balancer(&balancer, "", 1);
         assert!(outcome.requests.sent > 40_000, "{}", outcome.requests.sent);
         assert_eq!((outcome.requests.lost, outcome.requests.exposed_s), (0, 0.0), "{preset}");
     }
 }
 
 /// Permanently powers off a node that has no `web` pod. Detection is up to the load balancer's health checks.
-const SILENT: &str = r#"
+const POWER_OFF_SPARE_NODE: &str = r#"
 [[node_pool]]
 name = "spare"
 count = 2
@@ -60,9 +60,9 @@ lasting = "never"
 
 // AWS Classic Load Balancers user guide, BackendConnectionErrors: "the load balancer retries the connection".
 #[test]
-fn behind_a_balancer_that_tries_another_target_new_connections_survive_a_silent_node() {
+fn retrying_load_balancer_hides_a_dead_node_from_new_connections() {
     for seed in 1..=3 {
-        let outcome = outcome("preset = \"elb-classic\"", SILENT, seed);
+        let outcome = run_behind_balancer("preset = \"elb-classic\"", POWER_OFF_SPARE_NODE, seed);
         // Only the requests in flight through the node are lost.
         assert!(outcome.requests.lost <= 2, "{:?}", outcome.requests);
         assert!(outcome.requests.exposed_s < 0.1, "{:?}", outcome.requests);
@@ -70,9 +70,9 @@ fn behind_a_balancer_that_tries_another_target_new_connections_survive_a_silent_
 }
 
 #[test]
-fn a_balancer_that_passes_packets_loses_a_silent_nodes_share_until_its_checks_find_out() {
+fn nlb_loses_a_dead_nodes_share_until_health_checks_fail() {
     for seed in 1..=3 {
-        let outcome = outcome("preset = \"nlb\"", SILENT, seed);
+        let outcome = run_behind_balancer("preset = \"nlb\"", POWER_OFF_SPARE_NODE, seed);
         // Three health checks 30 s apart, a 10 s timeout for the last, and 30 to 40 s until the result takes effect.
         assert!((100.0..=140.0).contains(&outcome.requests.exposed_s), "{:?}", outcome.requests);
         // One of six nodes gets a sixth of the 50 requests per second.
@@ -82,16 +82,16 @@ fn a_balancer_that_passes_packets_loses_a_silent_nodes_share_until_its_checks_fi
 
 /// A retry helps only if the load balancer's connect timeout is shorter than the client's timeout.
 #[test]
-fn an_impatient_client_does_not_live_to_see_the_second_try() {
+fn client_times_out_before_a_slow_load_balancer_retry() {
     let patient = "preset = \"elb-classic\", connect_timeout = \"4s\"";
     let slow = "preset = \"elb-classic\", connect_timeout = \"6s\"";
-    assert!(outcome(patient, SILENT, 1).requests.lost <= 2);
-    assert!(outcome(slow, SILENT, 1).requests.lost > 200);
+    assert!(run_behind_balancer(patient, POWER_OFF_SPARE_NODE, 1).requests.lost <= 2);
+    assert!(run_behind_balancer(slow, POWER_OFF_SPARE_NODE, 1).requests.lost > 200);
 }
 
 /// The streams lost when a node is cordoned on Kubernetes 1.18, which removes it from the load balancer. A PDB prevents
 /// all evictions.
-fn cordoned(balancer: &str) -> u64 {
+fn streams_lost_on_cordon(balancer: &str) -> u64 {
     let text = format!(
         r#"
 schema = 1
@@ -120,12 +120,12 @@ traffic.users = {{ from = "outside", connections = "stream", streams = 400 }}
 // kubernetes/ingress-gce pkg/l4/backends/backends.go: 30 s of draining; Azure Load Balancer documentation: existing
 // flows continue.
 #[test]
-fn what_goes_through_a_node_that_leaves_is_cut_or_lives_on_as_the_cloud_has_it() {
+fn deregistering_a_node_cuts_streams_on_aws_and_gcp_but_not_azure() {
     for preset in ["elb-classic", "google"] {
-        let lost = cordoned(&format!("preset = \"{preset}\""));
+        let lost = streams_lost_on_cordon(&format!("preset = \"{preset}\""));
         assert!((60..=140).contains(&lost), "{preset}: a quarter of 400: {lost}");
     }
-    assert_eq!(cordoned("preset = \"azure\""), 0);
+    assert_eq!(streams_lost_on_cordon("preset = \"azure\""), 0);
 }
 
 /// The longest outage, in seconds, during a rolling restart of a single pod.

@@ -5,7 +5,7 @@ use crate::common::{assert_conserved, finished, load, run};
 use rollproof::sim::outcome::{Outcome, UpgradeResult, Verdict};
 
 /// The nodes in the order in which they were replaced.
-fn order(outcome: &Outcome) -> Vec<&str> {
+fn replacement_order(outcome: &Outcome) -> Vec<&str> {
     let mut units: Vec<&str> = Vec::new();
     for step in outcome.upgrade.steps.iter().filter(|step| step.phase == "transition") {
         if !units.contains(&step.unit.as_str()) {
@@ -33,7 +33,7 @@ fn the_books_upgrade_loses_nothing_on_two_hundred_seeds() {
 #[test]
 fn masters_go_one_at_a_time_before_any_worker() {
     let outcome = run(&load("book-ch18", &[]), 1);
-    let units = order(&outcome);
+    let units = replacement_order(&outcome);
     let masters = units.iter().take_while(|unit| unit.starts_with("master-")).count();
     assert_eq!(masters, 3, "{units:?}");
     assert!(units[3..].iter().all(|unit| unit.starts_with("workers-")) && units.len() == 6, "{units:?}");
@@ -55,7 +55,7 @@ fn masters_go_one_at_a_time_before_any_worker() {
 }
 
 #[test]
-fn one_master_leaves_the_api_gone_for_minutes() {
+fn single_control_plane_node_causes_minutes_of_api_outage() {
     let outcome = run(&load("book-ch18", &["cluster.control_plane.replicas=1"]), 1);
     assert!(outcome.api.unavailable_s > 120.0, "{:?}", outcome.api);
     assert!(outcome.api.longest_gap_s > 60.0, "{:?}", outcome.api);
@@ -63,7 +63,7 @@ fn one_master_leaves_the_api_gone_for_minutes() {
 }
 
 #[test]
-fn two_masters_break_their_quorum_at_the_first() {
+fn two_control_plane_nodes_lose_etcd_quorum() {
     let outcome = run(&load("book-ch18", &["cluster.control_plane.replicas=2"]), 1);
     assert_eq!(outcome.verdict, Verdict::Refuted);
     let reason = outcome.reasons.first().expect("a reason");
@@ -73,7 +73,7 @@ fn two_masters_break_their_quorum_at_the_first() {
 }
 
 #[test]
-fn five_masters_keep_a_margin_of_one() {
+fn five_control_plane_nodes_always_tolerate_one_etcd_failure() {
     for seed in 1..=5 {
         let outcome = run(&load("book-ch18", &["cluster.control_plane.replicas=5"]), seed);
         assert_eq!(outcome.verdict, Verdict::Holds, "{:?}", outcome.reasons);
@@ -82,7 +82,7 @@ fn five_masters_keep_a_margin_of_one() {
 }
 
 #[test]
-fn an_app_that_exits_at_once_without_pre_stop_loses_requests_in_three_ways() {
+fn an_app_that_exits_without_prestop_causes_refusals_resets_and_black_holes() {
     let overrides = ["app.web.pre_stop=\"0s\"", "app.web.on_sigterm=\"exit\""];
     let book = load("book-ch18", &overrides);
     let mut causes: std::collections::BTreeMap<String, u64> = Default::default();
@@ -100,7 +100,7 @@ fn an_app_that_exits_at_once_without_pre_stop_loses_requests_in_three_ways() {
 }
 
 #[test]
-fn every_loss_has_its_chain_back_to_the_drain() {
+fn causal_chain_of_request_loss_includes_eviction_and_sigterm() {
     let overrides = ["app.web.pre_stop=\"0s\"", "app.web.on_sigterm=\"exit\""];
     let outcome = finished(&load("book-ch18", &overrides), 1, true).outcome;
     let exposure = outcome.reasons.iter().find(|reason| reason.law == "no-exposure").expect("exposed");
@@ -118,7 +118,7 @@ fn a_pre_stop_of_ten_seconds_leaves_new_connections_unexposed() {
 }
 
 #[test]
-fn a_single_replica_is_out_from_its_deletion_until_its_successor_is_ready() {
+fn single_replica_is_unavailable_until_its_replacement_is_ready() {
     let overrides = ["app.web.replicas=1", "app.web.pdb=\"none\""];
     let outcome = run(&load("book-ch18", &overrides), 1);
     assert_eq!(outcome.upgrade.result, UpgradeResult::Completed);
@@ -128,7 +128,7 @@ fn a_single_replica_is_out_from_its_deletion_until_its_successor_is_ready() {
 }
 
 #[test]
-fn a_budget_equal_to_a_single_replica_blocks_the_drain_in_each_presets_own_way() {
+fn blocking_pdb_stalls_kops_1_15_and_times_out_current_kops() {
     let overrides = ["app.web.replicas=1", "app.web.pdb.min_available=1"];
     let stalled = run(&load("book-ch18", &overrides), 1);
     assert_eq!(stalled.upgrade.result, UpgradeResult::Stalled);

@@ -12,34 +12,38 @@ use crate::common::{assert_conserved, finished, load, run};
 const SEEDS: std::ops::RangeInclusive<u64> = 1..=20;
 
 /// When the action of every measured experiment starts, in seconds.
-const ACT: f64 = 60.0;
+const ACTION_START_S: f64 = 60.0;
 
 /// The start time and duration of each step in this phase, in seconds.
-fn steps(outcome: &Outcome, phase: &str) -> Vec<(f64, f64)> {
+fn phase_times(outcome: &Outcome, phase: &str) -> Vec<(f64, f64)> {
     let steps = outcome.upgrade.steps.iter().filter(|step| step.phase == phase);
     steps.map(|step| (step.start_s, step.end_s.expect("it ended") - step.start_s)).collect()
 }
 
 /// The times of the matching trace events, in seconds.
-fn times(trace: &Trace, what: impl Fn(&Fact) -> bool) -> Vec<f64> {
+fn event_times(trace: &Trace, what: impl Fn(&Fact) -> bool) -> Vec<f64> {
     trace.records.iter().filter(|record| what(&record.fact)).map(|record: &Record| record.at.secs_f64()).collect()
 }
 
 /// The first line of tool output, which summarizes the first drain.
-fn remark(outcome: &Outcome) -> &str {
+fn first_tool_output(outcome: &Outcome) -> &str {
     &outcome.upgrade.remarks.first().expect("each drain is remarked on").text
 }
 
 #[test]
-fn a_drain_of_two_pods_under_five_of_six_is_refused_once_and_waits_for_both() {
+fn draining_two_pods_with_min_available_5_of_6_retries_one_eviction() {
     let scenario = load("measured/drainone", &[]);
     for seed in SEEDS {
         let outcome = run(&scenario, seed);
         assert_conserved(&outcome);
         assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "seed {seed}");
-        assert!(remark(&outcome).ends_with("(pods: 2, retries of blocked evictions: 1)"), "{}", remark(&outcome));
-        let (start, lasted) = steps(&outcome, "draining")[0];
-        assert!((start - ACT).abs() < 0.1, "seed {seed}: {start}");
+        assert!(
+            first_tool_output(&outcome).ends_with("(pods: 2, retries of blocked evictions: 1)"),
+            "{}",
+            first_tool_output(&outcome)
+        );
+        let (start, lasted) = phase_times(&outcome, "draining")[0];
+        assert!((start - ACTION_START_S).abs() < 0.1, "seed {seed}: {start}");
         // The second eviction comes 5 s after the first. Its pod object is deleted in one of the kubelet's status
         // batches, 10 s apart, or, if the 1.20.2 kubelet lost a race, after the next container garbage collection, up
         // to a minute later.
@@ -49,13 +53,17 @@ fn a_drain_of_two_pods_under_five_of_six_is_refused_once_and_waits_for_both() {
 }
 
 #[test]
-fn the_drain_of_a_single_replica_is_an_outage_until_its_successor_is_ready() {
+fn draining_a_single_replica_is_an_outage_until_its_replacement_is_ready() {
     let single = ["app.web.replicas=1", "app.web.pdb=\"none\"", "app.web.traffic.load.connections=\"new\""];
     let scenario = load("measured/drainone", &single);
     for seed in SEEDS {
         let outcome = run(&scenario, seed);
         assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "seed {seed}");
-        assert!(remark(&outcome).ends_with("(pods: 1, retries of blocked evictions: 0)"), "{}", remark(&outcome));
+        assert!(
+            first_tool_output(&outcome).ends_with("(pods: 1, retries of blocked evictions: 0)"),
+            "{}",
+            first_tool_output(&outcome)
+        );
         assert_eq!(outcome.pods.min_ready["web"], 0, "seed {seed}");
         let outage = outcome.requests.longest_outage_s;
         assert!((0.7..5.0).contains(&outage), "seed {seed}: {outage}");
@@ -66,23 +74,24 @@ fn the_drain_of_a_single_replica_is_an_outage_until_its_successor_is_ready() {
 fn a_node_that_was_drained_stays_cordoned_and_nothing_is_upgraded() {
     let done = finished(&load("measured/drainone", &["strategy.nodes=\"workers-2, workers-1\""]), 1, true);
     let trace = done.trace.expect("it was asked for");
-    let cordoned = times(&trace, |fact| matches!(fact, Fact::NodeCordoned { unschedulable: true, .. }));
+    let cordoned = event_times(&trace, |fact| matches!(fact, Fact::NodeCordoned { unschedulable: true, .. }));
     assert_eq!(cordoned.len(), 2, "both before the first drain");
-    let first = times(&trace, |fact| matches!(fact, Fact::Evicted { .. }))[0];
+    let first = event_times(&trace, |fact| matches!(fact, Fact::Evicted { .. }))[0];
     assert!(cordoned.iter().all(|at| *at < first), "{cordoned:?} {first}");
-    assert_eq!(times(&trace, |fact| matches!(fact, Fact::NodeCordoned { unschedulable: false, .. })).len(), 0);
-    assert_eq!(steps(&done.outcome, "draining").len(), 2);
+    assert_eq!(event_times(&trace, |fact| matches!(fact, Fact::NodeCordoned { unschedulable: false, .. })).len(), 0);
+    assert_eq!(phase_times(&done.outcome, "draining").len(), 2);
 }
 
 #[test]
-fn masters_restarted_in_turn_lose_no_request_of_the_app() {
+fn rolling_control_plane_restart_loses_no_workload_requests() {
     let scenario = load("measured/masters", &["objective.max_lost=0", "objective.max_exposed=\"0s\""]);
     for seed in SEEDS {
         let outcome = run(&scenario, seed);
         assert_conserved(&outcome);
         assert_eq!(outcome.verdict, Verdict::Holds, "seed {seed}: {:?}", outcome.reasons);
         assert_eq!((outcome.requests.lost, outcome.requests.exposed_s), (0, 0.0), "seed {seed}");
-        let downs: Vec<f64> = steps(&outcome, "transition").iter().map(|(start, _)| start - ACT).collect();
+        let downs: Vec<f64> =
+            phase_times(&outcome, "transition").iter().map(|(start, _)| start - ACTION_START_S).collect();
         // Each node adds five commands of 15 to 40 ms to its waits: the first stop and four starts. The other stops
         // overlap with a wait.
         for (down, waits) in downs.iter().zip([0.0, 22.0, 44.0]) {
@@ -95,12 +104,12 @@ fn masters_restarted_in_turn_lose_no_request_of_the_app() {
 }
 
 #[test]
-fn a_stopped_api_server_is_asked_for_two_to_four_seconds_more() {
+fn stopped_api_server_stays_in_rotation_for_two_to_four_seconds() {
     let scenario = load("measured/masters", &[]);
     for seed in SEEDS {
         let trace = finished(&scenario, seed, true).trace.expect("it was asked for");
-        let stopping = times(&trace, |fact| matches!(fact, Fact::ServerStopping { .. }));
-        let out = times(&trace, |fact| matches!(fact, Fact::ServerInRotation { used: false, .. }));
+        let stopping = event_times(&trace, |fact| matches!(fact, Fact::ServerStopping { .. }));
+        let out = event_times(&trace, |fact| matches!(fact, Fact::ServerInRotation { used: false, .. }));
         assert_eq!((stopping.len(), out.len()), (3, 3), "seed {seed}");
         for (stop, out) in stopping.iter().zip(&out) {
             assert!((2.0..4.5).contains(&(out - stop)), "seed {seed}: {stop} to {out}");
@@ -115,15 +124,15 @@ fn workers_restarted_in_turn_are_never_seen_not_ready() {
         let done = finished(&scenario, seed, true);
         assert_conserved(&done.outcome);
         assert_eq!(done.outcome.upgrade.result, UpgradeResult::Completed, "seed {seed}");
-        assert_eq!((steps(&done.outcome, "draining").len(), done.outcome.upgrade.remarks.len()), (3, 3));
-        for (start, lasted) in steps(&done.outcome, "transition") {
+        assert_eq!((phase_times(&done.outcome, "draining").len(), done.outcome.upgrade.remarks.len()), (3, 3));
+        for (start, lasted) in phase_times(&done.outcome, "transition") {
             // 5 s down, 1 s for each of three services, and six commands.
             assert!((8.08..8.25).contains(&lasted), "seed {seed}: {lasted} from {start}");
         }
         let trace = done.trace.expect("it was asked for");
         let unready = |fact: &Fact| matches!(fact, Fact::NodeReadyIs { ready, .. } if *ready != NodeReady::True);
-        assert_eq!(times(&trace, unready), Vec::<f64>::new(), "seed {seed}");
-        let uncordoned = times(&trace, |fact| matches!(fact, Fact::NodeCordoned { unschedulable: false, .. }));
+        assert_eq!(event_times(&trace, unready), Vec::<f64>::new(), "seed {seed}");
+        let uncordoned = event_times(&trace, |fact| matches!(fact, Fact::NodeCordoned { unschedulable: false, .. }));
         assert_eq!(uncordoned.len(), 3, "seed {seed}");
     }
 }
@@ -133,27 +142,27 @@ fn pods_that_are_not_drained_survive_their_kubelet_and_are_not_ready_until_probe
     let done = finished(&load("measured/upgradeworkers", &["strategy.drain=false"]), 1, true);
     let trace = done.trace.expect("it was asked for");
     assert_eq!(done.outcome.pods.moves, 0);
-    assert_eq!(times(&trace, |fact| matches!(fact, Fact::PodExited { .. })), Vec::<f64>::new());
-    let unready = times(&trace, |fact| matches!(fact, Fact::PodReady { ready: false, .. }));
+    assert_eq!(event_times(&trace, |fact| matches!(fact, Fact::PodExited { .. })), Vec::<f64>::new());
+    let unready = event_times(&trace, |fact| matches!(fact, Fact::PodReady { ready: false, .. }));
     assert_eq!(unready.len(), 6, "each pod once: {unready:?}");
-    assert!(unready.iter().all(|at| *at > ACT + 6.0), "not before a kubelet says so: {unready:?}");
+    assert!(unready.iter().all(|at| *at > ACTION_START_S + 6.0), "not before a kubelet says so: {unready:?}");
 }
 
 #[test]
-fn an_upgrade_in_place_ends_with_every_component_at_the_version_after() {
+fn in_place_upgrade_brings_every_node_to_the_target_version() {
     let to = ["cluster.version={ from = \"1.20.2\", to = \"1.20.15\" }"];
     let done = finished(&load("measured-cluster", &to), 1, true);
     assert_eq!(done.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", done.outcome.reasons);
     assert_eq!(done.outcome.skew_violations, 0);
     let trace = done.trace.expect("it was asked for");
     let registered = |fact: &Fact| matches!(fact, Fact::NodeRegistered { version, .. } if version.patch == 15);
-    let at = times(&trace, registered);
+    let at = event_times(&trace, registered);
     assert_eq!(at.len(), 6, "three masters and three workers: {at:?}");
-    assert_eq!(times(&trace, |fact| matches!(fact, Fact::MachineLaunched { .. })), Vec::<f64>::new());
+    assert_eq!(event_times(&trace, |fact| matches!(fact, Fact::MachineLaunched { .. })), Vec::<f64>::new());
 }
 
 #[test]
-fn a_cluster_that_nobody_touches_is_watched_and_judged_up_to_the_horizon() {
+fn run_without_an_upgrade_is_checked_until_the_time_limit() {
     let scenario = load("measured/rollout", &["objective.max_lost=0"]);
     let done = finished(&scenario, 1, true);
     assert_eq!(done.trace.expect("it was asked for").end, Time::ZERO + scenario.spec.horizon);
@@ -165,11 +174,11 @@ fn a_cluster_that_nobody_touches_is_watched_and_judged_up_to_the_horizon() {
 }
 
 #[test]
-fn the_act_falls_at_a_random_moment_of_probes_and_batches() {
+fn rollout_starts_at_a_random_phase_of_probe_and_status_timers() {
     let scenario = load("measured/rollout", &[]);
     let lags = |seed| {
         let trace = finished(&scenario, seed, true).trace.expect("it was asked for");
-        let first = |what: &dyn Fn(&Fact) -> bool| times(&trace, what)[0];
+        let first = |what: &dyn Fn(&Fact) -> bool| event_times(&trace, what)[0];
         let deleted = first(&|fact| matches!(fact, Fact::PodDeleting { .. }));
         let unready = first(&|fact| matches!(fact, Fact::PodReady { ready: false, .. })) - deleted;
         (unready, first(&|fact| matches!(fact, Fact::PodGone { .. })) - deleted)

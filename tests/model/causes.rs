@@ -10,7 +10,7 @@ use rollproof::world::ids::NodeId;
 use crate::common::{finished, load};
 
 /// Six workloads on twelve nodes, whose pods exit immediately on SIGTERM.
-fn fleet(strategy: &str) -> Scenario {
+fn abrupt_exit_cluster(strategy: &str) -> Scenario {
     let apps = ["api", "cart", "postgres", "queue", "search", "web"].map(|name| {
         format!(
             "[app.{name}]\nreplicas = 4\ncpu = 300\non_sigterm = \"exit\"\n\
@@ -28,7 +28,7 @@ fn fleet(strategy: &str) -> Scenario {
 }
 
 /// The node whose upgrade step starts the chain, and the node of the first terminated pod in the chain.
-fn beginning(trace: &Trace, chain: &[usize]) -> (Option<NodeId>, Option<NodeId>) {
+fn chain_origin_nodes(trace: &Trace, chain: &[usize]) -> (Option<NodeId>, Option<NodeId>) {
     let facts = || chain.iter().map(|place| trace.records[*place].fact);
     let step = match facts().next() {
         Some(Fact::StepBegan { unit: Unit::Node(node), .. }) => Some(node),
@@ -43,16 +43,16 @@ fn beginning(trace: &Trace, chain: &[usize]) -> (Option<NodeId>, Option<NodeId>)
 
 /// A node's drain starts when the previous one ends, but that must not make the previous node a cause.
 #[test]
-fn what_befalls_a_pod_begins_with_the_step_of_its_own_machine() {
+fn causal_chain_of_a_pod_starts_at_its_own_nodes_upgrade_step() {
     for strategy in ["eks-managed", "kops"] {
-        let run = finished(&fleet(strategy), 1, true);
+        let run = finished(&abrupt_exit_cluster(strategy), 1, true);
         let trace = run.trace.as_ref().expect("it was asked for");
         let is_hit = |fact: &Fact| matches!(fact, Fact::Exposed { pod: Some(_), loss: Loss::Refused, .. });
         let hit = trace.records.iter().enumerate().filter(|(_, record)| is_hit(&record.fact));
         let chains: Vec<Vec<usize>> = hit.map(|(place, _)| leading_to(trace, place)).collect();
         assert!(chains.len() > 20, "{strategy}: {}", chains.len());
         for chain in &chains {
-            let (step, host) = beginning(trace, chain);
+            let (step, host) = chain_origin_nodes(trace, chain);
             let told: Vec<Fact> = chain.iter().map(|place| trace.records[*place].fact).collect();
             assert!(step.is_some() && step == host, "{strategy}: {told:?}");
         }
@@ -60,14 +60,14 @@ fn what_befalls_a_pod_begins_with_the_step_of_its_own_machine() {
 }
 
 /// The explanation of the time at risk that a fault causes in a shipped scenario.
-fn exposure_told(scenario: &str, fault: &str) -> String {
+fn explain_time_at_risk(scenario: &str, fault: &str) -> String {
     let run = finished(&load(scenario, &[&format!("fault=[{{ {fault} }}]")]), 1, true);
     let reason = run.outcome.reasons.iter().find(|reason| reason.law == "no-exposure").expect("users are exposed");
     explain::reason(&run, reason).join("\n")
 }
 
 #[test]
-fn an_exposure_says_who_was_away_meanwhile_and_why() {
+fn explanation_names_the_components_that_were_unavailable() {
     for (kind, target, why, who) in [
         (
             "pod-delete",
@@ -78,7 +78,7 @@ fn an_exposure_says_who_was_away_meanwhile_and_why() {
         ("node-power-off", "master-1", "node-power-off at master-1", "kube-proxy on clients-1 lost access"),
     ] {
         let fault = format!("kind = '{kind}', target = '{target}', at = 'master-1:detaching', offset = '4s999ms'");
-        let told = exposure_told("book-ch18", &fault);
+        let told = explain_time_at_risk("book-ch18", &fault);
         let meanwhile = told.split_once("during that period:").map_or("", |(_, meanwhile)| meanwhile);
         assert!(meanwhile.contains(why) && meanwhile.contains(who), "{told}");
         assert!(!meanwhile.contains("the kubelet on clients-1"), "who is cut off with it is no cause: {told}");
@@ -86,14 +86,14 @@ fn an_exposure_says_who_was_away_meanwhile_and_why() {
 }
 
 #[test]
-fn an_exposure_of_which_all_have_heard_names_nobody() {
-    let told = exposure_told("book-ch18", "kind = 'pod-crash', target = 'web-0', at = '10s'");
+fn explanation_blames_no_component_if_all_were_available() {
+    let told = explain_time_at_risk("book-ch18", "kind = 'pod-crash', target = 'web-0', at = '10s'");
     assert!(told.contains("pod-crash") && !told.contains("during that period"), "{told}");
 }
 
 #[test]
-fn kubelets_that_are_cut_off_lead_back_to_their_servers_etcd() {
-    let told = exposure_told("kcp-surge", "kind = 'orchestrator-crash', at = 'master-3:draining'");
+fn lost_api_access_is_traced_back_to_the_api_servers_etcd_member() {
+    let told = explain_time_at_risk("kcp-surge", "kind = 'orchestrator-crash', at = 'master-3:draining'");
     assert!(
         told.split_once("lost access to the API server").is_some_and(|(before, _)| before.contains("etcd on master-3")),
         "{told}"

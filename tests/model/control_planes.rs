@@ -22,7 +22,7 @@ fn load(name: &str, strategy: Option<&str>, overrides: &[&str]) -> Scenario {
     }
 }
 
-fn finished(scenario: &Scenario, seed: u64) -> Finished {
+fn run_traced(scenario: &Scenario, seed: u64) -> Finished {
     match sim::run(scenario, seed, Watch { trace: true, ..Watch::default() }) {
         Ok(finished) => {
             assert_conserved(&finished.outcome);
@@ -37,7 +37,7 @@ fn records(finished: &Finished) -> &[Record] {
 }
 
 /// The original control-plane nodes that were shut down, in order, numbered from 1.
-fn stopped(finished: &Finished) -> Vec<u32> {
+fn stopped_control_plane_nodes(finished: &Finished) -> Vec<u32> {
     let stops = records(finished).iter().filter_map(|record| match record.fact {
         Fact::MachineStopping { node: NodeId(node) } if node < 3 => Some(node + 1),
         _ => None,
@@ -46,7 +46,7 @@ fn stopped(finished: &Finished) -> Vec<u32> {
 }
 
 /// The names of all strategies except `plan`, which needs user-defined stages.
-fn names() -> impl Iterator<Item = &'static str> {
+fn strategy_names() -> impl Iterator<Item = &'static str> {
     CATALOG.iter().map(|strategy| strategy.entry.name).filter(|name| *name != "plan")
 }
 
@@ -57,9 +57,9 @@ fn breaks_the_skew_policy(name: &str) -> bool {
 }
 
 #[test]
-fn t1_any_accepted_plan_keeps_the_skew_policy_and_none_may_skip_a_minor() {
-    for name in names() {
-        let run = finished(&load("book-ch18", Some(name), &[]), 1).outcome;
+fn strategies_keep_the_skew_policy_and_reject_skipping_a_minor_version() {
+    for name in strategy_names() {
+        let run = run_traced(&load("book-ch18", Some(name), &[]), 1).outcome;
         assert_eq!(run.skew_violations > 0, breaks_the_skew_policy(name), "{name}: {}", run.skew_violations);
         let skip = ["cluster.version.to=\"1.16.0\"".to_owned()];
         let refused = scenario::load(&path("book-ch18"), &skip, Some(name)).expect_err("it skips a minor").to_string();
@@ -69,13 +69,13 @@ fn t1_any_accepted_plan_keeps_the_skew_policy_and_none_may_skip_a_minor() {
 }
 
 #[test]
-fn t1_every_strategy_walks_three_minors_and_keeps_the_skew_policy_at_each() {
+fn strategies_upgrade_three_minor_versions_within_the_skew_policy() {
     // The other strategies upgrade nothing, or only what their own script says.
     let upgrades = |strategy: &&&StrategyEntry| strategy.target == Target::Needed;
     for name in CATALOG.iter().filter(upgrades).map(|strategy| strategy.entry.name) {
         for nodes in ["walk", "jump"] {
             let nodes = format!("strategy.hop_nodes=\"{nodes}\"");
-            let run = finished(&load("hops", Some(name), &[&nodes, "app.web.traffic.new.rps=1"]), 1).outcome;
+            let run = run_traced(&load("hops", Some(name), &[&nodes, "app.web.traffic.new.rps=1"]), 1).outcome;
             assert_eq!(
                 run.skew_violations > 0,
                 breaks_the_skew_policy(name),
@@ -88,7 +88,7 @@ fn t1_every_strategy_walks_three_minors_and_keeps_the_skew_policy_at_each() {
 }
 
 #[test]
-fn hops_that_are_listed_must_walk_each_minor() {
+fn listed_hops_must_include_every_minor_version() {
     let load = |hops: &str| {
         let hops = [format!("strategy.hops={hops}")];
         scenario::load(&path("hops"), &hops, None).map_err(|refused| refused.to_string())
@@ -104,8 +104,8 @@ fn hops_that_are_listed_must_walk_each_minor() {
 }
 
 #[test]
-fn etcd_walks_its_own_minors_with_the_control_plane() {
-    let run = finished(&load("hops", None, &[]), 1);
+fn etcd_is_upgraded_step_by_step_with_the_control_plane() {
+    let run = run_traced(&load("hops", None, &[]), 1);
     assert_eq!((run.outcome.verdict, run.outcome.requests.lost), (Verdict::Holds, 0), "{:?}", run.outcome.reasons);
     assert!(!records(&run).iter().any(|record| matches!(record.fact, Fact::MemberRefused { .. })));
     let hops: Vec<&str> = run.outcome.upgrade.remarks.iter().map(|remark| remark.text.as_str()).collect();
@@ -118,22 +118,22 @@ fn etcd_walks_its_own_minors_with_the_control_plane() {
 
 // Kubernetes documentation, "Deprecated API Migration Guide": clients of a version that is gone get 404.
 #[test]
-fn an_app_that_reads_an_api_that_a_hop_removes_starts_no_more_pods() {
+fn workload_using_a_removed_api_version_cannot_start_new_pods() {
     let uses = r#"app.web.uses_apis=["extensions/v1beta1/Deployment"]"#;
     let scenario = load("hops", None, &[uses]);
     assert!(scenario.warnings.to_string().contains("removed in Kubernetes 1.16"), "{}", scenario.warnings);
-    let run = finished(&scenario, 1);
+    let run = run_traced(&scenario, 1);
     assert!(records(&run).iter().any(|record| matches!(record.fact, Fact::ApiMissed { .. })));
     assert_ne!(run.outcome.verdict, Verdict::Holds);
     let blocker = run.outcome.upgrade.blocker.expect("its budget lets no other pod go");
     assert!(blocker.contains("web"), "{blocker}");
-    let served = finished(&load("book-ch18", None, &[uses]), 1).outcome;
+    let served = run_traced(&load("book-ch18", None, &[uses]), 1).outcome;
     assert_eq!(served.verdict, Verdict::Holds, "1.15 serves it still");
 }
 
 #[test]
-fn t2_kops_takes_down_one_member_at_a_time_and_a_master_takes_at_least_its_waits() {
-    let outcome = finished(&load("book-ch18", Some("kops"), &[]), 1).outcome;
+fn kops_takes_down_one_etcd_member_at_a_time_and_honours_its_intervals() {
+    let outcome = run_traced(&load("book-ch18", Some("kops"), &[]), 1).outcome;
     let etcd = outcome.etcd.as_ref().expect("kops shows etcd");
     assert_eq!((etcd.min_members, etcd.quorum_breaks), (2, 0));
     let begins = |unit: &str| {
@@ -146,10 +146,10 @@ fn t2_kops_takes_down_one_member_at_a_time_and_a_master_takes_at_least_its_waits
 }
 
 /// Runs `book-ch18` with control-plane nodes that take twelve minutes to boot. `faults` is a TOML array.
-fn slow_masters(strategy: &str, faults: &str) -> Finished {
+fn run_with_slow_boot(strategy: &str, faults: &str) -> Finished {
     let faults = format!("fault={faults}");
     let machine = r#"cluster.control_plane.machine={ preset = "ec2", boot = "12m" }"#;
-    finished(&load("book-ch18", Some(strategy), &[machine, &faults]), 1)
+    run_traced(&load("book-ch18", Some(strategy), &[machine, &faults]), 1)
 }
 
 /// A fault that makes validation pass wrongly for eight seconds. Tests set `OFFSET` to cover kOps's second validation
@@ -158,24 +158,24 @@ const FALSE_POSITIVE: &str = r#"[{ kind = "false-health", at = "master-1:soak", 
 
 // Source: kops pkg/instancegroups at 1.9 and at HEAD; kops issues 4665, 5227, 8070, 9983.
 #[test]
-fn t5_an_error_in_the_first_master_group_stops_kops_and_a_truthful_validation_stops_kops_2018_before_the_next() {
-    let old = slow_masters("kops-2018", "[]");
+fn failed_validation_stops_kops_before_the_second_control_plane_node() {
+    let old = run_with_slow_boot("kops-2018", "[]");
     assert_eq!(old.outcome.upgrade.result, UpgradeResult::Failed);
-    assert_eq!(stopped(&old), [1], "the second master is not touched");
+    assert_eq!(stopped_control_plane_nodes(&old), [1], "the second master is not touched");
     assert_eq!(old.outcome.etcd.expect("it shows etcd").quorum_breaks, 0);
-    let new = finished(
+    let new = run_traced(
         &load("book-ch18", Some("kops"), &[r#"cluster.control_plane.machine={ preset = "ec2", boot = "40m" }"#]),
         1,
     );
-    assert_eq!((new.outcome.upgrade.result, stopped(&new)), (UpgradeResult::Failed, vec![1]));
+    assert_eq!((new.outcome.upgrade.result, stopped_control_plane_nodes(&new)), (UpgradeResult::Failed, vec![1]));
 }
 
 #[test]
-fn t5_a_false_positive_leads_kops_2018_to_break_the_quorum_and_a_second_look_keeps_kops_from_it() {
-    let old = slow_masters("kops-2018", &FALSE_POSITIVE.replace("OFFSET", "5m26s"));
-    assert!(stopped(&old).starts_with(&[1, 2]), "{:?}", stopped(&old));
+fn false_positive_validation_breaks_quorum_only_in_kops_2018() {
+    let old = run_with_slow_boot("kops-2018", &FALSE_POSITIVE.replace("OFFSET", "5m26s"));
+    assert!(stopped_control_plane_nodes(&old).starts_with(&[1, 2]), "{:?}", stopped_control_plane_nodes(&old));
     assert!(old.outcome.etcd.expect("it shows etcd").quorum_breaks > 0);
-    let new = slow_masters("kops", &FALSE_POSITIVE.replace("OFFSET", "41s"));
+    let new = run_with_slow_boot("kops", &FALSE_POSITIVE.replace("OFFSET", "41s"));
     assert_eq!(new.outcome.etcd.expect("it shows etcd").quorum_breaks, 0);
     assert_eq!(new.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", new.outcome.upgrade.blocker);
 }
@@ -195,9 +195,9 @@ fn leaders_at_stops(run: &Finished) -> Vec<(u32, Option<MasterId>)> {
 
 // Source: cluster-api controlplane/kubeadm/reconcilers/kubeadmcontrolplane.
 #[test]
-fn t6_cluster_api_with_a_surge_never_has_fewer_healthy_voters_than_masters() {
+fn cluster_api_with_surge_keeps_three_healthy_etcd_voters() {
     for seed in 1..=10 {
-        let run = finished(&load("kcp-surge", None, &[]), seed);
+        let run = run_traced(&load("kcp-surge", None, &[]), seed);
         let etcd = run.outcome.etcd.as_ref().expect("it shows etcd");
         assert_eq!(run.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", run.outcome.upgrade.blocker);
         assert_eq!((etcd.min_members, etcd.quorum_breaks), (3, 0), "seed {seed}");
@@ -215,9 +215,9 @@ fn t6_cluster_api_with_a_surge_never_has_fewer_healthy_voters_than_masters() {
 }
 
 #[test]
-fn t6_without_a_surge_it_dips_by_one_voter() {
+fn cluster_api_without_surge_drops_to_two_etcd_voters() {
     for seed in 1..=10 {
-        let run = finished(&load("kcp-surge", None, &["strategy.control_plane_max_surge=0"]), seed);
+        let run = run_traced(&load("kcp-surge", None, &["strategy.control_plane_max_surge=0"]), seed);
         let etcd = run.outcome.etcd.as_ref().expect("it shows etcd");
         assert_eq!(run.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", run.outcome.upgrade.blocker);
         assert_eq!((etcd.min_members, etcd.quorum_breaks), (2, 0), "seed {seed}");
@@ -226,10 +226,10 @@ fn t6_without_a_surge_it_dips_by_one_voter() {
 }
 
 #[test]
-fn t6_a_member_stays_while_its_removal_would_break_the_quorum() {
+fn cluster_api_delays_an_etcd_member_removal_that_would_break_quorum() {
     let fault =
         r#"fault=[{ kind = "etcd-member-stop", target = "master-2", at = "master-1:cordoned", lasting = "5m" }]"#;
-    let run = finished(&load("kcp-surge", None, &["strategy.control_plane_max_surge=0", fault]), 1);
+    let run = run_traced(&load("kcp-surge", None, &["strategy.control_plane_max_surge=0", fault]), 1);
     let removed = records(&run).iter().find(|r| matches!(r.fact, Fact::MemberIs { standing: Membership::Removed, .. }));
     let struck = records(&run).iter().find(|r| matches!(r.fact, Fact::FaultRepaired { .. })).expect("it is mended");
     assert!(removed.expect("in the end it goes").at > struck.at);
@@ -238,8 +238,8 @@ fn t6_a_member_stays_while_its_removal_would_break_the_quorum() {
 }
 
 #[test]
-fn up_to_1_28_a_new_member_votes_before_it_has_ever_run() {
-    let run = finished(&load("kcp-surge", None, &["cluster.version={ from = \"1.27.9\", to = \"1.28.4\" }"]), 1);
+fn up_to_1_28_new_etcd_members_join_as_voters_not_learners() {
+    let run = run_traced(&load("kcp-surge", None, &["cluster.version={ from = \"1.27.9\", to = \"1.28.4\" }"]), 1);
     assert!(!records(&run).iter().any(|r| matches!(r.fact, Fact::MemberIs { standing: Membership::Learner, .. })));
     assert!(records(&run).iter().any(|r| matches!(r.fact, Fact::QuorumIs { up: 3, voters: 4 })));
     let etcd = run.outcome.etcd.expect("it shows etcd");
@@ -247,28 +247,28 @@ fn up_to_1_28_a_new_member_votes_before_it_has_ever_run() {
 }
 
 #[test]
-fn a_surge_of_none_needs_three_masters() {
+fn zero_control_plane_surge_requires_three_nodes() {
     let overrides = ["strategy.control_plane_max_surge=0".to_owned(), "cluster.control_plane.replicas=1".to_owned()];
     let refused = scenario::load(&path("kcp-surge"), &overrides, None).expect_err("one master").to_string();
     assert!(refused.contains("requires at least 3 control-plane nodes"), "{refused}");
     let single = load("kcp-surge", None, &["cluster.control_plane.replicas=1"]);
-    let outcome: Outcome = finished(&single, 1).outcome;
+    let outcome: Outcome = run_traced(&single, 1).outcome;
     assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{:?}", outcome.upgrade.blocker);
 }
 
 /// The upgrade tool's API server is gone, and its next connection reaches the same server, because the load balancer
 /// has not noticed yet. Although nothing else changes in the cluster, the tool's next poll must connect again.
 #[test]
-fn a_tool_whose_connection_was_refused_dials_again_at_its_next_look() {
+fn upgrade_tool_reconnects_after_a_refused_connection() {
     let outcome = common::run(&load("flaws/masters-without-surge-repaired", None, &[]), 23);
     assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{:?}", outcome.upgrade.blocker);
 }
 
 #[test]
-fn a_tool_that_died_with_a_master_out_of_etcd_takes_that_one_away_when_it_is_back() {
+fn restarted_tool_finishes_removing_a_node_that_has_left_etcd() {
     for master in 1..=3 {
         let crash = format!("fault=[{{ kind = \"orchestrator-crash\", at = \"master-{master}:gate\" }}]");
-        let outcome = finished(&load("kcp-surge", Some("eks-managed"), &[&crash]), 1).outcome;
+        let outcome = run_traced(&load("kcp-surge", Some("eks-managed"), &[&crash]), 1).outcome;
         assert_eq!(outcome.never_struck, [""; 0]);
         assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{:?}", outcome.upgrade.blocker);
     }

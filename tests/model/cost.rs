@@ -5,7 +5,7 @@ use rollproof::sim::outcome::UpgradeResult;
 use crate::common::{load, run};
 
 #[test]
-fn the_request_rate_costs_no_event() {
+fn event_count_is_independent_of_the_request_rate() {
     let slow = run(&load("book-ch18", &["app.web.traffic.new.rps=100", "app.web.traffic.kept.rps=100"]), 1);
     let fast = run(&load("book-ch18", &["app.web.traffic.new.rps=1000000", "app.web.traffic.kept.rps=1000000"]), 1);
     assert_eq!(slow.events, fast.events);
@@ -14,7 +14,7 @@ fn the_request_rate_costs_no_event() {
 
 /// The run reaches its time limit before the upgrade starts.
 #[test]
-fn quiet_time_costs_no_event() {
+fn idle_time_before_an_upgrade_adds_no_events() {
     let quiet = |hours: u32| {
         let (start, horizon) = (format!("strategy.start=\"{}h\"", hours + 1), format!("limits.horizon=\"{hours}h\""));
         run(&load("book-ch18", &[&start, &horizon]), 1)
@@ -26,7 +26,7 @@ fn quiet_time_costs_no_event() {
 
 /// Backoffs, syncs and relists caused by the upgrade all end within half an hour of it.
 #[test]
-fn quiet_time_after_a_whole_upgrade_costs_no_event() {
+fn idle_time_after_an_upgrade_adds_no_events() {
     let quiet = |hours: u32| {
         let tail = format!("limits.tail=\"{hours}h\"");
         let outcome = run(&load("book-ch18", &[&tail, "limits.horizon=\"1000h\""]), 1);

@@ -12,8 +12,8 @@ use rollproof::statistics::sequential::{Count, Decision, RateTest, confidence_se
 
 const CONFIDENCE: f64 = 0.95;
 /// The mean time between crashes of the etcd member, and the length of a run, in seconds.
-const MEAN: f64 = 3_000.0;
-const LENGTH: f64 = 720.0;
+const MEAN_UPTIME_S: f64 = 3_000.0;
+const RUN_LENGTH_S: f64 = 720.0;
 /// The maximum number of seeds in one repetition of the experiment.
 const SEEDS: u64 = 100;
 
@@ -31,8 +31,8 @@ fn plan() -> Scenario {
 }
 
 /// The exact probability that the etcd member crashes during a run.
-fn truth() -> f64 {
-    1.0 - libm::exp(-LENGTH / MEAN)
+fn true_failure_rate() -> f64 {
+    1.0 - libm::exp(-RUN_LENGTH_S / MEAN_UPTIME_S)
 }
 
 /// Whether each seed of one repetition fails.
@@ -40,14 +40,14 @@ fn failures(plan: &Scenario, repetition: u64) -> Vec<bool> {
     let seeds = repetition * SEEDS + 1..=(repetition + 1) * SEEDS;
     let fails = |seed| {
         let outcome = plan.run(seed).expect("it runs");
-        assert!((outcome.sim_seconds - LENGTH).abs() < 1e-6, "{}", outcome.sim_seconds);
+        assert!((outcome.sim_seconds - RUN_LENGTH_S).abs() < 1e-6, "{}", outcome.sim_seconds);
         outcome.verdict == Verdict::Refuted
     };
     seeds.map(fails).collect()
 }
 
 /// Whether one repetition's intervals contain the true rate, and whether its sequential tests decide wrongly.
-struct Told {
+struct RepetitionResult {
     /// Whether the fixed-sample interval over all seeds contains the true rate.
     fixed: bool,
     /// Whether the confidence sequence contains the true rate when each sequential test stops.
@@ -55,8 +55,8 @@ struct Told {
     wrong: [bool; 2],
 }
 
-fn told(failures: &[bool]) -> Told {
-    let truth = truth();
+fn evaluate_repetition(failures: &[bool]) -> RepetitionResult {
+    let truth = true_failure_rate();
     let failed = failures.iter().filter(|failed| **failed).count() as u64;
     // Test one bound below the true rate and one above it. Each test may be wrong with probability `risk`.
     let tests = [truth - 0.06, truth + 0.06].map(|bound| RateTest { bound, risk: 1.0 - CONFIDENCE });
@@ -74,7 +74,7 @@ fn told(failures: &[bool]) -> Told {
     };
     let [below, above] = tests.each_ref().map(stop);
     let sequence = |count| confidence_sequence(count, CONFIDENCE).contains(truth);
-    Told {
+    RepetitionResult {
         fixed: clopper_pearson(failed, SEEDS, CONFIDENCE).contains(truth),
         stopped: sequence(below.0) && sequence(above.0),
         wrong: [below.1 == Some(Decision::Below), above.1 == Some(Decision::Above)],
@@ -82,10 +82,11 @@ fn told(failures: &[bool]) -> Told {
 }
 
 /// Asserts that enough repetitions contain the true rate, with a false alarm probability of at most 0.1%.
-fn covers(repetitions: u64) {
+fn assert_coverage(repetitions: u64) {
     let plan = plan();
-    let all: Vec<Told> = (0..repetitions).into_par_iter().map(|number| told(&failures(&plan, number))).collect();
-    let count = |which: &dyn Fn(&Told) -> bool| all.iter().filter(|told| which(told)).count() as u64;
+    let all: Vec<RepetitionResult> =
+        (0..repetitions).into_par_iter().map(|number| evaluate_repetition(&failures(&plan, number))).collect();
+    let count = |which: &dyn Fn(&RepetitionResult) -> bool| all.iter().filter(|told| which(told)).count() as u64;
     let least = fewest(repetitions, CONFIDENCE, 0.001);
     let (fixed, stopped) = (count(&|told| told.fixed), count(&|told| told.stopped));
     let wrong = [0, 1].map(|side| count(&|told| told.wrong[side]));
@@ -95,15 +96,15 @@ fn covers(repetitions: u64) {
 }
 
 #[test]
-fn a_thousand_intervals_hold_the_true_rate_as_often_as_they_say() {
-    covers(1_000);
+fn intervals_have_nominal_coverage_over_1000_repetitions() {
+    assert_coverage(1_000);
 }
 
 #[test]
-fn an_interval_that_promises_too_much_is_found_out() {
+fn too_narrow_an_interval_fails_the_coverage_check() {
     // Check a 50% interval against the threshold for 95%, to show that the threshold can fail.
     let plan = plan();
-    let truth = truth();
+    let truth = true_failure_rate();
     let narrow = |number| {
         let failed = failures(&plan, number).iter().filter(|failed| **failed).count() as u64;
         clopper_pearson(failed, SEEDS, 0.5).contains(truth)

@@ -12,7 +12,7 @@ use crate::common;
 use crate::common::{assert_conserved, finished};
 
 /// A scenario without an upgrade: ten `web` pods, 200 requests per second on new connections, and a rollout.
-fn text(rollout: &str, app: &str) -> String {
+fn scenario_text(rollout: &str, app: &str) -> String {
     format!(
         r#"
 schema = 1
@@ -49,7 +49,7 @@ rps = 200
 }
 
 fn scenario(rollout: &str, app: &str) -> Scenario {
-    scenario::parse("delivery", &text(rollout, app), &[], None).unwrap_or_else(|refused| panic!("{refused}"))
+    scenario::parse("delivery", &scenario_text(rollout, app), &[], None).unwrap_or_else(|refused| panic!("{refused}"))
 }
 
 fn run(rollout: &str, app: &str) -> Finished {
@@ -68,7 +68,7 @@ fn stages(finished: &Finished) -> Vec<(Time, RolloutStage, u32)> {
     trace.records.iter().filter_map(stage).collect()
 }
 
-fn at(finished: &Finished, wanted: RolloutStage) -> Option<Time> {
+fn time_of_stage(finished: &Finished, wanted: RolloutStage) -> Option<Time> {
     stages(finished).into_iter().find(|(_, stage, _)| *stage == wanted).map(|(at, _, _)| at)
 }
 
@@ -81,17 +81,17 @@ fn lost(finished: &Finished, loss: Loss) -> u64 {
     finished.outcome.requests.by_cause.get(loss.name()).copied().unwrap_or_default()
 }
 
-fn tool(name: &str, more: &str) -> String {
+fn rollout_table(name: &str, more: &str) -> String {
     format!("[[rollout]]\napp = \"web\"\nat = \"2m\"\ntool = \"{name}\"\n{more}\n")
 }
 
-const BROKEN: &str = "flaw = { errors = \"50%\" }";
-const DEAF: &str = "flaw = { never_ready = true }";
+const HALF_ERRORS: &str = "flaw = { errors = \"50%\" }";
+const NEVER_READY: &str = "flaw = { never_ready = true }";
 
 /// Source: kubernetes `pkg/controller/deployment/rolling.go`; progressDeadlineSeconds only sets a condition.
 #[test]
-fn t11_a_deployment_whose_new_version_is_never_ready_keeps_its_replicas_but_a_quarter() {
-    let finished = run("", &format!("{DEAF}\nrestart_at = \"2m\""));
+fn never_ready_deployment_update_keeps_75_percent_of_replicas() {
+    let finished = run("", &format!("{NEVER_READY}\nrestart_at = \"2m\""));
     assert_eq!(finished.outcome.pods.min_ready["web"], 8, "10 - floor(25 % of 10)");
     assert_eq!(finished.outcome.requests.lost, 0);
 }
@@ -99,13 +99,13 @@ fn t11_a_deployment_whose_new_version_is_never_ready_keeps_its_replicas_but_a_qu
 /// Source: flagger `pkg/controller/scheduler.go`: each tick with a failed check counts one failure, and the tick that
 /// finds the threshold reached rolls back.
 #[test]
-fn t11_flagger_rolls_back_after_interval_times_threshold() {
+fn flagger_rolls_back_after_interval_times_threshold() {
     for (interval, threshold) in [(60, 1), (30, 3), (10, 2)] {
         let settings = format!("interval = \"{interval}s\"\nthreshold = {threshold}\nwindow = \"10s\"");
-        let finished = run(&tool("flagger", &settings), BROKEN);
-        let weighted = at(&finished, RolloutStage::Weighted).expect("it gets its first weight");
+        let finished = run(&rollout_table("flagger", &settings), HALF_ERRORS);
+        let weighted = time_of_stage(&finished, RolloutStage::Weighted).expect("it gets its first weight");
         let first_failed = weighted + Span::secs(interval);
-        let aborted = at(&finished, RolloutStage::Aborted).expect("it is rolled back");
+        let aborted = time_of_stage(&finished, RolloutStage::Aborted).expect("it is rolled back");
         assert_eq!(aborted.since(first_failed), Span::secs(interval) * threshold);
         assert_eq!(weights(&finished), [10]);
         // Half of the canary's 10% of 200 requests per second fail, from the first weight until the rollback.
@@ -118,18 +118,18 @@ fn t11_flagger_rolls_back_after_interval_times_threshold() {
 
 /// Source: argo-rollouts `analysis/analysis.go`, `assessMetricStatus`: failed > failureLimit.
 #[test]
-fn t11_argo_aborts_when_more_measurements_have_failed_than_the_limit_allows() {
+fn argo_aborts_when_failed_measurements_exceed_the_limit() {
     for limit in [0, 1, 3] {
         let steps = "steps = \"weight 20, pause 1m, analysis, weight 60, pause 1m\"\nrouter = \"mesh\"";
         let more = format!("{steps}\ninterval = \"20s\"\ncount = 6\nfailure_limit = {limit}");
-        let finished = run(&tool("argo-canary", &more), BROKEN);
-        let weighted = at(&finished, RolloutStage::Weighted).expect("it gets its first weight");
-        let aborted = at(&finished, RolloutStage::Aborted).expect("it aborts");
+        let finished = run(&rollout_table("argo-canary", &more), HALF_ERRORS);
+        let weighted = time_of_stage(&finished, RolloutStage::Weighted).expect("it gets its first weight");
+        let aborted = time_of_stage(&finished, RolloutStage::Aborted).expect("it aborts");
         let first = weighted + Span::mins(1);
         let late = aborted.since(first + Span::secs(20) * limit);
         assert!(late < Span::secs(1), "limit {limit}: {late:?} after its measurement");
         assert_eq!(weights(&finished), [20]);
-        assert_eq!(at(&finished, RolloutStage::Completed), None);
+        assert_eq!(time_of_stage(&finished, RolloutStage::Completed), None);
     }
 }
 
@@ -137,17 +137,17 @@ fn t11_argo_aborts_when_more_measurements_have_failed_than_the_limit_allows() {
 fn an_argo_analysis_within_its_limit_goes_on_to_the_end() {
     let more = "steps = \"weight 20, pause 1m, analysis\"\nrouter = \"mesh\"\ninterval = \"20s\"\ncount = 3\n\
                 failure_limit = 3";
-    let finished = run(&tool("argo-canary", more), BROKEN);
+    let finished = run(&rollout_table("argo-canary", more), HALF_ERRORS);
     assert_eq!(weights(&finished), [20, 100]);
-    assert!(at(&finished, RolloutStage::Completed).is_some());
+    assert!(time_of_stage(&finished, RolloutStage::Completed).is_some());
 }
 
 /// Source: argo-rollouts docs/features/scaledown-aborted-rs.md: 30 s after an abort, with a router.
 #[test]
 fn an_aborted_argo_canary_with_a_router_is_scaled_down_thirty_seconds_later() {
     let more = "steps = \"weight 20, pause 1m, analysis\"\nrouter = \"mesh\"";
-    let finished = run(&tool("argo-canary", more), BROKEN);
-    let aborted = at(&finished, RolloutStage::Aborted).expect("it aborts");
+    let finished = run(&rollout_table("argo-canary", more), HALF_ERRORS);
+    let aborted = time_of_stage(&finished, RolloutStage::Aborted).expect("it aborts");
     let trace = finished.trace.as_ref().expect("it was asked for");
     let deleted = |record: &&rollproof::observe::trace::Record| {
         matches!(record.fact, Fact::PodDeleting { .. }) && record.at > aborted
@@ -162,42 +162,42 @@ fn an_aborted_argo_canary_with_a_router_is_scaled_down_thirty_seconds_later() {
 /// within maxSurge 25% and maxUnavailable 25%.
 #[test]
 fn without_a_router_argo_weighs_by_pods_and_keeps_most_of_them_ready() {
-    let finished = run(&tool("argo-canary", "steps = \"weight 20, pause 1m, weight 50, pause 1m\""), "");
+    let finished = run(&rollout_table("argo-canary", "steps = \"weight 20, pause 1m, weight 50, pause 1m\""), "");
     assert_eq!(weights(&finished), [20, 50, 100]);
-    assert!(at(&finished, RolloutStage::Completed).is_some());
+    assert!(time_of_stage(&finished, RolloutStage::Completed).is_some());
     assert!(finished.outcome.pods.min_ready["web"] >= 8, "{:?}", finished.outcome.pods.min_ready);
     assert_eq!(finished.outcome.requests.lost, 0);
 }
 
 #[test]
 fn an_argo_canary_that_is_never_ready_is_degraded_at_its_deadline_and_loses_nothing() {
-    let finished = run(&tool("argo-canary", "router = \"mesh\""), DEAF);
-    let late = at(&finished, RolloutStage::Late).expect("its deadline passes");
-    let began = at(&finished, RolloutStage::Began).expect("it begins");
+    let finished = run(&rollout_table("argo-canary", "router = \"mesh\""), NEVER_READY);
+    let late = time_of_stage(&finished, RolloutStage::Late).expect("its deadline passes");
+    let began = time_of_stage(&finished, RolloutStage::Began).expect("it begins");
     assert!(late.since(began) < Span::secs(602), "{:?}", late.since(began));
     assert_eq!((weights(&finished), finished.outcome.requests.lost), (vec![], 0));
-    assert_eq!(at(&finished, RolloutStage::Aborted), None, "progressDeadlineAbort is false");
-    let aborts = run(&tool("argo-canary", "router = \"mesh\"\nprogress_deadline_abort = true"), DEAF);
-    assert!(at(&aborts, RolloutStage::Aborted).is_some());
+    assert_eq!(time_of_stage(&finished, RolloutStage::Aborted), None, "progressDeadlineAbort is false");
+    let aborts = run(&rollout_table("argo-canary", "router = \"mesh\"\nprogress_deadline_abort = true"), NEVER_READY);
+    assert!(time_of_stage(&aborts, RolloutStage::Aborted).is_some());
 }
 
 /// Source: flagger docs/gitbook/usage/how-it-works.md: fastest promotion interval x (maxWeight / stepWeight).
 #[test]
 fn flagger_promotes_a_sound_version_in_interval_times_weight_steps() {
-    let finished = run(&tool("flagger", ""), "");
-    let weighted = at(&finished, RolloutStage::Weighted).expect("it gets its first weight");
-    let promoted = at(&finished, RolloutStage::Promoted).expect("it is promoted");
+    let finished = run(&rollout_table("flagger", ""), "");
+    let weighted = time_of_stage(&finished, RolloutStage::Weighted).expect("it gets its first weight");
+    let promoted = time_of_stage(&finished, RolloutStage::Promoted).expect("it is promoted");
     assert_eq!(promoted.since(weighted), Span::mins(5));
     assert_eq!(weights(&finished), [10, 20, 30, 40, 50, 0]);
-    assert!(at(&finished, RolloutStage::Completed).is_some());
+    assert!(time_of_stage(&finished, RolloutStage::Completed).is_some());
     assert_eq!(finished.outcome.requests.lost, 0);
 }
 
 #[test]
 fn flagger_rolls_a_canary_that_is_never_ready_back_at_its_deadline() {
-    let finished = run(&tool("flagger", ""), DEAF);
-    let began = at(&finished, RolloutStage::Began).expect("it begins");
-    let aborted = at(&finished, RolloutStage::Aborted).expect("it is rolled back");
+    let finished = run(&rollout_table("flagger", ""), NEVER_READY);
+    let began = time_of_stage(&finished, RolloutStage::Began).expect("it begins");
+    let aborted = time_of_stage(&finished, RolloutStage::Aborted).expect("it is rolled back");
     let after = aborted.since(began);
     assert!(after >= Span::mins(10) && after <= Span::mins(12), "{after:?}");
     assert_eq!(finished.outcome.requests.lost, 0);
@@ -205,14 +205,14 @@ fn flagger_rolls_a_canary_that_is_never_ready_back_at_its_deadline() {
 
 /// Source: argo-rollouts `utils/analysis/helpers.go`, `ValidateMetric`: more than one measurement needs an interval.
 #[test]
-fn measurements_without_time_between_them_are_refused_where_they_are_read() {
+fn analysis_interval_under_one_second_is_rejected() {
     for (name, more, said) in [
         ("argo-canary", "background = true", "`background` requires a non-zero `interval`"),
         ("argo-canary", "interval = \"20ms\"", "at least 1s"),
         ("argo-blue-green", "interval = \"20ms\"", "at least 1s"),
         ("service-switch", "interval = \"999ms\"", "at least 1s"),
     ] {
-        let refused = scenario::parse("delivery", &text(&tool(name, more), ""), &[], None).err();
+        let refused = scenario::parse("delivery", &scenario_text(&rollout_table(name, more), ""), &[], None).err();
         let refused = refused.unwrap_or_else(|| panic!("{name} takes {more}")).to_string();
         assert!(refused.contains(said), "{refused}");
     }
@@ -221,27 +221,31 @@ fn measurements_without_time_between_them_are_refused_where_they_are_read() {
 /// Source: argo-rollouts `utils/conditions/conditions.go`: the end of a pause counts as progress, and so does each new
 /// pod.
 #[test]
-fn a_deadline_for_progress_runs_neither_through_a_pause_nor_on_while_pods_come() {
+fn progress_deadline_is_reset_by_pauses_and_new_ready_pods() {
     let aborts = "progress_deadline = \"5m\"\nprogress_deadline_abort = true";
     let steps = "steps = \"weight 20, pause 12m, weight 60\"\nrouter = \"mesh\"";
-    let canary = run(&tool("argo-canary", &format!("{steps}\n{aborts}")), "");
-    assert_eq!(at(&canary, RolloutStage::Aborted), None, "{:?}", canary.outcome.upgrade.remarks);
-    assert!(at(&canary, RolloutStage::Completed).is_some());
+    let canary = run(&rollout_table("argo-canary", &format!("{steps}\n{aborts}")), "");
+    assert_eq!(time_of_stage(&canary, RolloutStage::Aborted), None, "{:?}", canary.outcome.upgrade.remarks);
+    assert!(time_of_stage(&canary, RolloutStage::Completed).is_some());
     // The pods become Ready over 90 s, with gaps of less than 30 s between them.
     let slow = "start_up = { uniform = [\"5s\", \"90s\"] }";
     let aborts = "progress_deadline = \"40s\"\nprogress_deadline_abort = true";
-    let switch = run(&tool("argo-blue-green", aborts), slow);
-    let (began, switched) = (at(&switch, RolloutStage::Began), at(&switch, RolloutStage::Weighted));
+    let switch = run(&rollout_table("argo-blue-green", aborts), slow);
+    let (began, switched) =
+        (time_of_stage(&switch, RolloutStage::Began), time_of_stage(&switch, RolloutStage::Weighted));
     let took = switched.expect("it is switched").since(began.expect("it begins"));
     assert!(took > Span::secs(50), "{took:?}");
 }
 
 /// Source: argo-rollouts `rollout/trafficrouting.go`, `reconcileTrafficRouting`; scaledown-aborted-rs.md.
 #[test]
-fn an_abort_gives_a_stable_set_that_has_shrunk_its_requests_back_as_its_pods_come() {
+fn abort_shifts_traffic_back_as_the_stable_replica_set_scales_up() {
     let steps = "steps = \"weight 80, pause 1m, analysis\"\nrouter = \"mesh\"\ndynamic_stable_scale = true";
-    let finished = run(&tool("argo-canary", steps), &format!("{BROKEN}\nstart_up = {{ uniform = [\"5s\", \"60s\"] }}"));
-    let aborted = at(&finished, RolloutStage::Aborted).expect("it aborts");
+    let finished = run(
+        &rollout_table("argo-canary", steps),
+        &format!("{HALF_ERRORS}\nstart_up = {{ uniform = [\"5s\", \"60s\"] }}"),
+    );
+    let aborted = time_of_stage(&finished, RolloutStage::Aborted).expect("it aborts");
     let back: Vec<(Time, RolloutStage, u32)> = stages(&finished)
         .into_iter()
         .filter(|(at, stage, _)| *stage == RolloutStage::Weighted && *at > aborted)
@@ -250,11 +254,11 @@ fn an_abort_gives_a_stable_set_that_has_shrunk_its_requests_back_as_its_pods_com
     assert!(weights.len() > 2 && weights.is_sorted_by(|one, next| one > next), "{weights:?}");
     assert_eq!(weights.last(), Some(&0));
     assert!(back[0].0.since(aborted) > Span::secs(5), "its first pod takes that long");
-    assert_eq!(standing(&finished), 10);
+    assert_eq!(final_pod_count(&finished), 10);
 }
 
 /// The number of pods at the end of the run. The ten initial pods have no binding event in the trace.
-fn standing(finished: &Finished) -> usize {
+fn final_pod_count(finished: &Finished) -> usize {
     let trace = finished.trace.as_ref().expect("it was asked for");
     let count = |of: fn(&Fact) -> bool| trace.records.iter().filter(|record| of(&record.fact)).count();
     10 + count(|fact| matches!(fact, Fact::PodBound { .. })) - count(|fact| matches!(fact, Fact::PodDeleting { .. }))
@@ -266,44 +270,44 @@ fn standing(finished: &Finished) -> usize {
 fn a_version_that_was_rolled_back_has_no_pods_in_the_end() {
     let deadline = "progress_deadline = \"1m\"\nprogress_deadline_abort = true";
     for (name, more, app) in [
-        ("flagger", "", BROKEN),
-        ("flagger", "progress_deadline = \"1m\"", DEAF),
-        ("argo-blue-green", "post_analysis = true", BROKEN),
-        ("argo-blue-green", deadline, DEAF),
-        ("argo-canary", deadline, DEAF),
-        ("service-switch", "", BROKEN),
+        ("flagger", "", HALF_ERRORS),
+        ("flagger", "progress_deadline = \"1m\"", NEVER_READY),
+        ("argo-blue-green", "post_analysis = true", HALF_ERRORS),
+        ("argo-blue-green", deadline, NEVER_READY),
+        ("argo-canary", deadline, NEVER_READY),
+        ("service-switch", "", HALF_ERRORS),
     ] {
-        let finished = run(&tool(name, more), app);
-        assert!(at(&finished, RolloutStage::Aborted).is_some(), "{name} {more}");
+        let finished = run(&rollout_table(name, more), app);
+        assert!(time_of_stage(&finished, RolloutStage::Aborted).is_some(), "{name} {more}");
         // Only the ten pods of the old version remain.
-        assert_eq!(standing(&finished), 10, "{name} {more}: {:?}", stages(&finished));
+        assert_eq!(final_pod_count(&finished), 10, "{name} {more}: {:?}", stages(&finished));
     }
 }
 
 #[test]
 fn flagger_stops_a_version_that_is_too_slow() {
     let slow = "latency = \"50ms\"\nflaw = { slower = 20 }";
-    let finished = run(&tool("flagger", ""), slow);
-    assert!(at(&finished, RolloutStage::Aborted).is_some());
+    let finished = run(&rollout_table("flagger", ""), slow);
+    assert!(time_of_stage(&finished, RolloutStage::Aborted).is_some());
     assert_eq!(weights(&finished), [10]);
 }
 
 /// Source: argo-rollouts docs/features/bluegreen.md: the old ReplicaSet stays for scaleDownDelaySeconds, 30.
 #[test]
 fn a_blue_green_switch_moves_all_users_at_once_and_loses_none() {
-    let finished = run(&tool("argo-blue-green", ""), "");
-    let switched = at(&finished, RolloutStage::Weighted).expect("it is switched");
-    let completed = at(&finished, RolloutStage::Completed).expect("it completes");
+    let finished = run(&rollout_table("argo-blue-green", ""), "");
+    let switched = time_of_stage(&finished, RolloutStage::Weighted).expect("it is switched");
+    let completed = time_of_stage(&finished, RolloutStage::Completed).expect("it completes");
     let kept = completed.since(switched);
     assert!(kept >= Span::secs(30) && kept < Span::secs(31), "{kept:?}");
     assert_eq!((weights(&finished), finished.outcome.requests.lost), (vec![100], 0));
 }
 
 #[test]
-fn a_switched_service_whose_new_version_errs_is_switched_back() {
-    let finished = run(&tool("service-switch", ""), BROKEN);
-    let switched = at(&finished, RolloutStage::Weighted).expect("it is switched");
-    let aborted = at(&finished, RolloutStage::Aborted).expect("it is switched back");
+fn service_is_switched_back_if_the_new_version_returns_errors() {
+    let finished = run(&rollout_table("service-switch", ""), HALF_ERRORS);
+    let switched = time_of_stage(&finished, RolloutStage::Weighted).expect("it is switched");
+    let aborted = time_of_stage(&finished, RolloutStage::Aborted).expect("it is switched back");
     // The abort comes within one metric window of the switch.
     assert!(aborted.since(switched) < Span::secs(61), "{:?}", aborted.since(switched));
     // Half of 200 requests per second fail, for one minute.
@@ -313,28 +317,28 @@ fn a_switched_service_whose_new_version_errs_is_switched_back() {
 }
 
 #[test]
-fn a_preview_that_nobody_promotes_waits_for_ever_and_takes_no_request() {
-    let finished = run(&tool("argo-blue-green", "auto_promotion = false"), BROKEN);
+fn unpromoted_blue_green_preview_gets_no_traffic() {
+    let finished = run(&rollout_table("argo-blue-green", "auto_promotion = false"), HALF_ERRORS);
     assert_eq!((weights(&finished), finished.outcome.requests.lost), (vec![], 0));
 }
 
 /// A canary rollout that overlaps with node drains must keep track of its ReplicaSets and not deadlock.
 #[test]
-fn a_canary_goes_on_through_an_upgrade_of_the_nodes() {
-    let text = tool("flagger", "interval = \"30s\"");
+fn canary_rollout_completes_during_a_node_upgrade() {
+    let text = rollout_table("flagger", "interval = \"30s\"");
     let mut upgrade = scenario::resolved(&scenario(&text, "")).to_owned();
     upgrade = upgrade.replace("to = \"1.30.2\"", "to = \"1.30.3\"");
     let overrides = ["strategy={name = \"kops\"}".to_owned()];
     let scenario = scenario::parse("both", &upgrade, &overrides, None).unwrap_or_else(|refused| panic!("{refused}"));
     let finished = finished(&scenario, 1, true);
     assert_conserved(&finished.outcome);
-    assert!(at(&finished, RolloutStage::Completed).is_some(), "{:?}", stages(&finished));
+    assert!(time_of_stage(&finished, RolloutStage::Completed).is_some(), "{:?}", stages(&finished));
 }
 
 #[test]
-fn requests_held_one_by_one_meet_errors_as_counts_do() {
+fn per_request_and_interval_modes_agree_on_server_errors() {
     let of = |mode: &str| {
-        let text = scenario::resolved(&scenario(&tool("flagger", ""), BROKEN)).to_owned();
+        let text = scenario::resolved(&scenario(&rollout_table("flagger", ""), HALF_ERRORS)).to_owned();
         let overrides = [format!("app.web.traffic.users.mode=\"{mode}\"")];
         let scenario = scenario::parse("mode", &text, &overrides, None).unwrap_or_else(|refused| panic!("{refused}"));
         let outcome = common::run(&scenario, 3);

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::common::{finished, load, run};
 
 #[test]
-fn the_same_seed_gives_the_same_outcome_twice_and_with_its_history_kept() {
+fn same_seed_gives_the_same_outcome_with_or_without_a_trace() {
     let book = load("book-ch18", &[]);
     for seed in 1..=5 {
         let first = run(&book, seed);
@@ -23,7 +23,7 @@ fn a_hundred_seeds_give_at_least_ninety_nine_digests() {
 }
 
 #[test]
-fn runs_in_parallel_are_the_runs_one_by_one() {
+fn parallel_runs_equal_sequential_runs() {
     let book = load("book-ch18", &[]);
     let alone: Vec<String> = (1..=8).map(|seed| run(&book, seed).digest).collect();
     let together: Vec<String> = std::thread::scope(|scope| {

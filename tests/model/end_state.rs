@@ -31,7 +31,7 @@ pub fn outcome(strategy: &str, overrides: &[&str]) -> Outcome {
 }
 
 /// The number of nodes and of Ready nodes in the pool `workers`, by version.
-fn workers(outcome: &Outcome) -> Vec<(&str, u64, u64)> {
+fn worker_counts(outcome: &Outcome) -> Vec<(&str, u64, u64)> {
     let own = outcome.final_nodes.iter().filter(|nodes| nodes.pool.as_deref() == Some("workers"));
     own.map(|nodes| (nodes.version.as_str(), nodes.nodes, nodes.ready)).collect()
 }
@@ -48,7 +48,7 @@ fn a_plan_that_forgets_nodes_fails_and_counts_them() {
     assert_eq!(outcome.upgrade.outdated_nodes, 5);
     let blocker = outcome.upgrade.blocker.as_deref().unwrap_or_default();
     assert!(blocker.contains("5 nodes were not upgraded to 1.35.0 (5 of 6 in node pool workers)"), "{blocker}");
-    assert_eq!(workers(&outcome), [("1.34.1", 5, 5), ("1.35.0", 1, 1)]);
+    assert_eq!(worker_counts(&outcome), [("1.34.1", 5, 5), ("1.35.0", 1, 1)]);
 }
 
 #[test]
@@ -135,7 +135,7 @@ fn a_rollback_is_reported_with_its_duration_once_every_pool_is_back() {
 }
 
 #[test]
-fn a_fault_at_a_share_fires_when_that_many_workers_are_processed() {
+fn fault_at_a_percentage_fires_when_that_many_workers_are_processed() {
     for strategy in ["kops", "kubeadm", "gke-surge", "eks-managed", "eksctl", "aks-rolling", "blue-green-manual"] {
         for (share, drains) in [("1%", 1), ("50%", 3), ("51%", 4)] {
             let outcome = outcome(strategy, &[&fault_at(share)]);
@@ -153,19 +153,19 @@ fn a_fault_at_a_share_fires_when_that_many_workers_are_processed() {
 fn a_failed_upgrade_tells_ready_nodes_from_those_that_never_joined() {
     let outcome = outcome("gke-surge", &[&fault_at("50%"), "strategy.node_timeout=10m"]);
     assert_eq!((outcome.upgrade.result, outcome.upgrade.rolled_back), (UpgradeResult::Failed, false));
-    assert_eq!(workers(&outcome), [("1.34.1", 3, 3), ("1.35.0", 4, 3)]);
+    assert_eq!(worker_counts(&outcome), [("1.34.1", 3, 3), ("1.35.0", 4, 3)]);
     assert_eq!(outcome.faults_fired[0].fault, "bad-image at workers");
 }
 
 #[test]
-fn a_share_that_is_never_reached_is_reported_and_a_share_of_zero_is_rejected() {
+fn unreached_fault_percentage_is_reported_and_zero_is_rejected() {
     let idle = outcome("none", &[&fault_at("50%"), "limits.horizon=10m"]);
     assert_eq!(idle.never_struck, ["bad-image at workers, scheduled for 50% of the upgrade"]);
     assert!(parse("kops", &[&fault_at("0%")]).is_err() && parse("kops", &[&fault_at("101%")]).is_err());
 }
 
 #[test]
-fn the_new_keys_survive_the_resolved_scenario() {
+fn max_duration_price_and_fault_percentage_survive_resolving() {
     let overrides = ["objective.max_duration=30h", "node_pool.workers.price_per_hour=0.5", &fault_at("50%")];
     let scenario = load("gke-blue-green", &overrides);
     let again = scenario::parse("test.toml", scenario::resolved(&scenario), &[], None).expect("it reads back");

@@ -12,42 +12,42 @@ use serde_json::Value;
 /// Seeds per configuration: few enough to be fast, but enough to reject a metric with four repetitions.
 const SEEDS: u64 = 60;
 
-fn lines(files: &[&str]) -> Vec<Line> {
+fn read_measurements(files: &[&str]) -> Vec<Line> {
     let texts = MEASURED.iter().filter(|(name, _)| files.contains(name));
     texts.flat_map(|(name, text)| read(name, text).expect("it reads")).collect()
 }
 
-fn found(lines: Vec<Line>, seeds: u64, jobs: usize) -> Fidelity {
+fn run_comparison(lines: Vec<Line>, seeds: u64, jobs: usize) -> Fidelity {
     let cases = cases(lines).unwrap_or_else(|problems| panic!("{problems}"));
     compare(&cases, false, Work { seeds, jobs, progress: &|_, _| {}, stop: None })
         .unwrap_or_else(|failed| panic!("{failed}"))
 }
 
-fn rows(found: &Fidelity) -> impl Iterator<Item = &Figure> {
+fn all_metrics(found: &Fidelity) -> impl Iterator<Item = &Figure> {
     found.families.iter().flat_map(|family| &family.settings).flat_map(|setting| &setting.rows)
 }
 
 /// The smallest p-value among the metrics with this name.
-fn least_p(found: &Fidelity, name: &str) -> f64 {
-    rows(found).filter(|row| row.name == name).filter_map(|row| row.p).fold(1.0, f64::min)
+fn min_p_value(found: &Fidelity, name: &str) -> f64 {
+    all_metrics(found).filter(|row| row.name == name).filter_map(|row| row.p).fold(1.0, f64::min)
 }
 
 /// Multiplies every time and duration in a measured result by three. Counts are unchanged.
-fn tripled(value: &mut Value, inside: &str) {
+fn triple_times(value: &mut Value, inside: &str) {
     /// The keys whose values are counts, not times.
-    const COUNTS: [&str; 9] =
+    const COUNT_KEYS: [&str; 9] =
         ["counts", "sent", "pods_drained", "retries429", "failed", "slow", "api_sent", "api_failed", "api_slow"];
     match value {
-        Value::Number(number) if !COUNTS.contains(&inside) => {
+        Value::Number(number) if !COUNT_KEYS.contains(&inside) => {
             *value = serde_json::json!(number.as_f64().expect("a number") * 3.0);
         }
-        Value::Array(items) => items.iter_mut().for_each(|item| tripled(item, inside)),
+        Value::Array(items) => items.iter_mut().for_each(|item| triple_times(item, inside)),
         Value::Object(entries) => {
             let drained = entries.contains_key("retries429");
-            for (key, item) in entries.iter_mut().filter(|(key, _)| !COUNTS.contains(&key.as_str())) {
+            for (key, item) in entries.iter_mut().filter(|(key, _)| !COUNT_KEYS.contains(&key.as_str())) {
                 // In a drain's result, `pods` is a count.
                 if !(drained && key == "pods") && key != "endpoints" && key != "api_bad" {
-                    tripled(item, key);
+                    triple_times(item, key);
                 }
             }
         }
@@ -56,7 +56,7 @@ fn tripled(value: &mut Value, inside: &str) {
 }
 
 /// Swaps the measurements of two request outcomes, such as `refused` and `timeout`.
-fn swapped(line: &mut Line, one: &str, other: &str) {
+fn swap_outcomes(line: &mut Line, one: &str, other: &str) {
     let Some(load) = line.result.get_mut("load").and_then(Value::as_object_mut) else { return };
     for part in ["counts", "first", "last"] {
         let Some(kinds) = load.get_mut(part).and_then(Value::as_object_mut) else { continue };
@@ -67,8 +67,8 @@ fn swapped(line: &mut Line, one: &str, other: &str) {
 }
 
 #[test]
-fn every_line_that_comes_with_the_program_is_read_and_every_experiment_has_some() {
-    let all = lines(&MEASURED.map(|(name, _)| name));
+fn bundled_measurements_parse_and_cover_every_experiment() {
+    let all = read_measurements(&MEASURED.map(|(name, _)| name));
     assert_eq!(all.len(), 103);
     for experiment in CATALOG {
         assert!(all.iter().any(|line| line.experiment == experiment.name), "{}", experiment.name);
@@ -78,14 +78,14 @@ fn every_line_that_comes_with_the_program_is_read_and_every_experiment_has_some(
 }
 
 #[test]
-fn the_measured_fail_over_fits_and_three_times_as_late_it_is_refused() {
-    let measured = lines(&["leasekill.jsonl"]);
-    assert!(found(measured.clone(), SEEDS, 2).fits);
+fn measured_failover_fits_and_tripled_times_are_rejected() {
+    let measured = read_measurements(&["leasekill.jsonl"]);
+    assert!(run_comparison(measured.clone(), SEEDS, 2).fits);
     let mut late = measured;
     for line in &mut late {
-        line.result.iter_mut().for_each(|(key, value)| tripled(value, key));
+        line.result.iter_mut().for_each(|(key, value)| triple_times(value, key));
     }
-    let late = found(late, SEEDS, 2);
+    let late = run_comparison(late, SEEDS, 2);
     assert!(!late.fits);
     assert!(late.first.is_some_and(|first| first.starts_with("leasekill: \"fail-over\"")));
 }
@@ -93,34 +93,34 @@ fn the_measured_fail_over_fits_and_three_times_as_late_it_is_refused() {
 #[test]
 fn files_with_times_tripled_are_refused_whatever_the_experiment() {
     for (name, _) in MEASURED {
-        let mut late = lines(&[name]);
+        let mut late = read_measurements(&[name]);
         for line in &mut late {
-            line.result.iter_mut().for_each(|(key, value)| tripled(value, key));
+            line.result.iter_mut().for_each(|(key, value)| triple_times(value, key));
         }
-        let late = found(late, 10 * SEEDS, 0);
-        let off = rows(&late).filter(|row| row.verdict == Verdict::Off).count();
+        let late = run_comparison(late, 10 * SEEDS, 0);
+        let off = all_metrics(&late).filter(|row| row.verdict == Verdict::Off).count();
         assert!(!late.fits && off > 0, "{name}: {off} rows refused");
     }
 }
 
 #[test]
-fn swapped_causes_are_refused_by_the_very_rows_that_were_swapped() {
-    let honest = found(lines(&["drainone.jsonl"]), 200, 0);
-    let mut wrong = lines(&["drainone.jsonl"]);
-    wrong.iter_mut().for_each(|line| swapped(line, "refused", "timeout"));
-    let wrong = found(wrong, 200, 0);
+fn swapped_loss_causes_are_rejected_by_the_affected_metrics() {
+    let honest = run_comparison(read_measurements(&["drainone.jsonl"]), 200, 0);
+    let mut wrong = read_measurements(&["drainone.jsonl"]);
+    wrong.iter_mut().for_each(|line| swap_outcomes(line, "refused", "timeout"));
+    let wrong = run_comparison(wrong, 200, 0);
     for name in ["refused", "black hole"] {
-        let (before, after) = (least_p(&honest, name), least_p(&wrong, name));
+        let (before, after) = (min_p_value(&honest, name), min_p_value(&wrong, name));
         assert!(before > 1e-4 && after < 1e-6, "{name}: {before} before, {after} after");
     }
-    let mut wrong = lines(&["rollout.jsonl"]);
-    wrong.iter_mut().for_each(|line| swapped(line, "refused", "reset"));
-    assert!(!found(wrong, 200, 0).fits);
+    let mut wrong = read_measurements(&["rollout.jsonl"]);
+    wrong.iter_mut().for_each(|line| swap_outcomes(line, "refused", "reset"));
+    assert!(!run_comparison(wrong, 200, 0).fits);
 }
 
 /// `count` synthetic metrics, each with three measurements from a uniform distribution that is 10 s wide. The simulated
 /// distribution is `wide` times as wide.
-fn known(wide: f64, count: usize) -> Vec<Sample> {
+fn synthetic_samples(wide: f64, count: usize) -> Vec<Sample> {
     let row = |number: usize| {
         let value = |place: f64| 20.0 + (place - 0.5) * 10.0;
         let measured = (0..3).map(|rep| Measured {
@@ -144,8 +144,9 @@ fn known(wide: f64, count: usize) -> Vec<Sample> {
 }
 
 #[test]
-fn a_model_too_wide_is_refused_by_coverage_and_beyond_measure_by_each_row() {
-    let (true_model, wide, endless) = (judge(&known(1.0, 20)), judge(&known(2.5, 20)), judge(&known(10.0, 20)));
+fn too_wide_a_model_fails_coverage_and_if_extreme_every_metric() {
+    let (true_model, wide, endless) =
+        (judge(&synthetic_samples(1.0, 20)), judge(&synthetic_samples(2.5, 20)), judge(&synthetic_samples(10.0, 20)));
     assert!(true_model.figures.iter().all(|row| row.verdict == Verdict::Fits));
     assert!(true_model.coverage.iter().all(|test| test.fits), "{:?}", true_model.coverage);
     // At 2.5 times the true width, each metric passes on its own, but far too many values fall inside the central
@@ -158,14 +159,14 @@ fn a_model_too_wide_is_refused_by_coverage_and_beyond_measure_by_each_row() {
 
 #[test]
 fn a_model_too_narrow_is_refused_by_coverage() {
-    let narrow = judge(&known(0.3, 20));
+    let narrow = judge(&synthetic_samples(0.3, 20));
     let most = narrow.coverage.iter().find(|test| test.percent == 90).expect("it is tested");
     assert!(!most.fits && most.p_few < FAMILY_ERROR, "{most:?}");
 }
 
 /// Synthetic metrics whose measurements are `late` seconds behind a simulated timer that varies by less than 1 ms.
 fn late_timers(late: f64) -> Vec<Sample> {
-    let mut samples = known(1.0, 20);
+    let mut samples = synthetic_samples(1.0, 20);
     for sample in &mut samples {
         sample.simulated = (0..400).map(|seed| Some(7.0 + f64::from(seed % 4) / 4000.0)).collect();
         sample.measured.iter_mut().for_each(|measured| measured.value = Some(7.0 + late));
@@ -174,7 +175,7 @@ fn late_timers(late: f64) -> Vec<Sample> {
 }
 
 #[test]
-fn values_that_are_late_by_what_the_instrument_cannot_tell_are_not_outside() {
+fn deviations_within_the_measurement_resolution_are_tolerated() {
     let within = judge(&late_timers(0.05));
     assert!(within.coverage.iter().all(|test| test.fits && test.inside == 0 && test.near == test.of), "{within:?}");
     let beyond = judge(&late_timers(0.06));
@@ -182,8 +183,8 @@ fn values_that_are_late_by_what_the_instrument_cannot_tell_are_not_outside() {
 }
 
 #[test]
-fn rows_of_busy_repetitions_and_rows_that_set_a_parameter_are_shown_and_not_judged() {
-    let mut samples = known(10.0, 2);
+fn busy_host_and_calibration_metrics_are_shown_but_not_compared() {
+    let mut samples = synthetic_samples(10.0, 2);
     samples[0].measured.iter_mut().for_each(|value| value.judged = false);
     samples[1].fitted = Some("a parameter");
     let judged = judge(&samples);
@@ -194,14 +195,14 @@ fn rows_of_busy_repetitions_and_rows_that_set_a_parameter_are_shown_and_not_judg
 
 #[test]
 fn threads_and_the_order_of_experiments_change_nothing() {
-    let all = || lines(&["rollout.jsonl", "leasekill.jsonl"]);
+    let all = || read_measurements(&["rollout.jsonl", "leasekill.jsonl"]);
     let mut turned = all();
     turned.reverse();
     turned.sort_by_key(|line| line.experiment != "rollout");
-    let one = found(all(), 20, 1);
-    assert_eq!(one, found(all(), 20, 3));
+    let one = run_comparison(all(), 20, 1);
+    assert_eq!(one, run_comparison(all(), 20, 3));
     let names = |found: &Fidelity| found.families.iter().map(|family| family.name).collect::<Vec<_>>();
-    assert_eq!(names(&one), names(&found(turned, 20, 2)));
+    assert_eq!(names(&one), names(&run_comparison(turned, 20, 2)));
 }
 
 /// The simulated medians of the named metrics of an experiment with these parameters.
@@ -209,19 +210,19 @@ fn medians<const N: usize>(experiment: &str, params: &str, names: [&str; N]) -> 
     let result = r#"{"load": {"counts": {"ok": 1, "refused": 0, "reset": 0, "timeout": 0}, "sent": 1},
         "members": {"m1": {"longest_ok_gap": [1.0, 0.0], "failed": 1, "failed_sent": [0.0, 1.0], "fail_after": 7}}}"#;
     let line = format!(r#"{{"experiment": "{experiment}", "params": {params}, "result": {result}}}"#);
-    let found = found(read("x", &line.replace('\n', " ")).expect("it reads"), 60, 2);
-    names.map(|name| rows(&found).find(|row| row.name == name).and_then(|row| row.median).expect(name))
+    let found = run_comparison(read("x", &line.replace('\n', " ")).expect("it reads"), 60, 2);
+    names.map(|name| all_metrics(&found).find(|row| row.name == name).and_then(|row| row.median).expect(name))
 }
 
 /// The parameters of a rolling restart experiment, as JSON.
-fn rollout(prestop: u32, keepalive: bool, mode: &str) -> String {
+fn rollout_params(prestop: u32, keepalive: bool, mode: &str) -> String {
     format!(
         r#"{{"rps": 200, "secs": 28, "replicas": 4, "mode": "{mode}", "keepalive": {keepalive}, "prestop": {prestop}}}"#
     )
 }
 
 #[test]
-fn other_values_of_parameters_are_honoured() {
+fn simulation_uses_the_experiments_parameters() {
     let slow = r#"{"rps": 50, "secs": 20, "replicas": 4, "keepalive": false, "pdb": "maxUnavailable:25%"}"#;
     let [ok] = medians("rollout", slow, ["ok"]);
     assert!((900.0..=1000.0).contains(&ok), "{ok} of 1000");
@@ -229,11 +230,11 @@ fn other_values_of_parameters_are_honoured() {
 
 // Measured: 21 to 38 refused and 48 to 140 black-holed requests without a preStop hook, and none with a 5 s hook.
 #[test]
-fn a_hook_of_five_seconds_saves_what_a_rolling_restart_loses() {
+fn five_second_prestop_hook_prevents_loss_in_a_rolling_restart() {
     let names = ["ok", "refused", "black hole"];
-    let [ok, refused, hole] = medians("rollout", &rollout(0, false, "abrupt"), names);
+    let [ok, refused, hole] = medians("rollout", &rollout_params(0, false, "abrupt"), names);
     assert!((15.0..=40.0).contains(&refused) && (40.0..=150.0).contains(&hole) && ok < 5550.0);
-    assert_eq!(medians("rollout", &rollout(5, false, "abrupt"), names), [5600.0, 0.0, 0.0]);
+    assert_eq!(medians("rollout", &rollout_params(5, false, "abrupt"), names), [5600.0, 0.0, 0.0]);
 }
 
 // Measured: 2 to 6 refused and no black-holed requests on keep-alive connections, against 21 to 38 and 48 to 140 on new
@@ -241,8 +242,8 @@ fn a_hook_of_five_seconds_saves_what_a_rolling_restart_loses() {
 #[test]
 fn new_connections_lose_ten_times_as_much_as_kept_alive_ones() {
     let names = ["refused", "cut", "black hole"];
-    let kept = medians("rollout", &rollout(0, true, "abrupt"), names);
-    let new = medians("rollout", &rollout(0, false, "abrupt"), names);
+    let kept = medians("rollout", &rollout_params(0, true, "abrupt"), names);
+    let new = medians("rollout", &rollout_params(0, false, "abrupt"), names);
     assert!(kept[0] <= 10.0 && kept[2] == 0.0 && new[0] >= 15.0 && new[2] >= 40.0, "{kept:?} against {new:?}");
     assert!(kept.iter().sum::<f64>() * 5.0 < new.iter().sum::<f64>(), "{kept:?} against {new:?}");
 }
@@ -250,10 +251,10 @@ fn new_connections_lose_ten_times_as_much_as_kept_alive_ones() {
 // Measured: 2 to 29 requests are reset if the process exits immediately, and 0 to 5 if it finishes them. The number
 // refused is the same.
 #[test]
-fn a_graceful_exit_cuts_less_and_refuses_as_many() {
+fn graceful_exit_resets_fewer_requests_but_refuses_as_many() {
     let names = ["refused", "cut"];
-    let abrupt = medians("rollout", &rollout(0, false, "abrupt"), names);
-    let graceful = medians("rollout", &rollout(0, false, "graceful"), names);
+    let abrupt = medians("rollout", &rollout_params(0, false, "abrupt"), names);
+    let graceful = medians("rollout", &rollout_params(0, false, "graceful"), names);
     assert!(abrupt[1] >= 1.5 * graceful[1] && abrupt[1] >= 2.0, "{abrupt:?} against {graceful:?}");
     assert!((graceful[0] / abrupt[0] - 1.0).abs() < 0.35, "{abrupt:?} against {graceful:?}");
 }
@@ -270,7 +271,7 @@ fn sigterm_of_the_etcd_leader_costs_a_twentieth_of_what_sigkill_costs() {
 }
 
 #[test]
-fn results_with_nothing_in_their_parts_are_read() {
+fn measurements_with_null_or_empty_fields_are_accepted() {
     let lines = [
         r#"{"experiment":"rollout","params":{},"result":{"load":null,"pods":null,"rollout_secs":null}}"#,
         r#"{"experiment":"rollout","params":{},"result":{"pods":[],"load":{}}}"#,
@@ -283,12 +284,12 @@ fn results_with_nothing_in_their_parts_are_read() {
         r#"{"experiment":"etcdkill","params":{},"result":{"members":{"m1":{"fail_after":null,"longest_ok_gap":null}}}}"#,
         r#"{"experiment":"etcdkill","params":{},"result":{"members":{}}}"#,
     ];
-    let found = found(read("x", &lines.join("\n")).expect("it is JSON"), 3, 2);
+    let found = run_comparison(read("x", &lines.join("\n")).expect("it is JSON"), 3, 2);
     assert_eq!(found.families.len(), CATALOG.len());
 }
 
 #[test]
-fn what_cannot_be_honoured_is_refused_by_name_with_its_place() {
+fn invalid_experiment_parameters_are_reported_with_their_line() {
     let bad = [
         (r#"{"experiment":"rollout","params":{"prestopp":5},"result":{"pods":[]}}"#, "no parameter `prestopp`"),
         (r#"{"experiment":"rollout","params":{"mode":"rude"},"result":{"pods":[]}}"#, "`mode` cannot be \"rude\""),
@@ -316,15 +317,15 @@ fn what_cannot_be_honoured_is_refused_by_name_with_its_place() {
 
 #[cfg(feature = "cli")]
 mod page {
-    use super::{found, lines};
+    use super::{read_measurements, run_comparison};
     use rollproof::fidelity::judge::judge;
     use rollproof::fidelity::report::{Family, Fidelity, PublicCase, Repetition, Setting, Totals};
     use rollproof::report::look::Look;
     use rollproof::report::{fidelity_plot, fidelity_text, json};
 
     /// A report of synthetic metrics, whose numbers do not depend on the model.
-    fn fixed() -> Fidelity {
-        let mut samples = super::known(1.0, 3);
+    fn synthetic_report() -> Fidelity {
+        let mut samples = super::synthetic_samples(1.0, 3);
         samples[1].simulated.iter_mut().for_each(|value| *value = value.map(|value| value - 15.0));
         samples[2].measured.iter_mut().for_each(|value| value.judged = false);
         let judged = judge(&samples);
@@ -356,25 +357,25 @@ mod page {
 
     #[test]
     fn the_page_reads_as_agreed() {
-        let page = fidelity_text::render(&fixed(), false);
+        let page = fidelity_text::render(&synthetic_report(), false);
         insta::assert_snapshot!(page);
-        let colored = fidelity_text::render(&fixed(), true);
+        let colored = fidelity_text::render(&synthetic_report(), true);
         assert!(colored.contains("\u{1b}[") && colored.len() > page.len());
-        let small = fidelity_text::render(&fixed(), Look { color: false, columns: 60 });
+        let small = fidelity_text::render(&synthetic_report(), Look { color: false, columns: 60 });
         assert!(small.lines().all(|line| line.chars().count() <= 60) && !small.contains('…'), "{small}");
     }
 
     #[test]
-    fn pages_of_all_experiments_stay_within_eighty_columns_and_cut_nothing() {
-        let all = lines(&rollproof::fidelity::MEASURED.map(|(name, _)| name));
-        let page = fidelity_text::render(&found(all, 20, 0), false);
+    fn fidelity_report_fits_80_columns_without_truncation() {
+        let all = read_measurements(&rollproof::fidelity::MEASURED.map(|(name, _)| name));
+        let page = fidelity_text::render(&run_comparison(all, 20, 0), false);
         assert!(page.lines().all(|line| line.chars().count() <= 80), "{page}");
         assert!(!page.contains('…'), "nothing is cut:\n{page}");
     }
 
     #[test]
-    fn the_json_has_its_agreed_keys() {
-        let found = found(lines(&["leasekill.jsonl"]), 20, 1);
+    fn fidelity_json_keeps_its_stable_keys() {
+        let found = run_comparison(read_measurements(&["leasekill.jsonl"]), 20, 1);
         let value: serde_json::Value = serde_json::from_str(&json::render(&found)).expect("it is JSON");
         let keys =
             |value: &serde_json::Value| value.as_object().expect("an object").keys().cloned().collect::<Vec<_>>();
@@ -391,8 +392,8 @@ mod page {
     }
 
     #[test]
-    fn the_drawing_states_its_finding_and_is_the_same_twice() {
-        let found = found(lines(&["leasekill.jsonl"]), 20, 1);
+    fn fidelity_plot_has_its_result_in_the_title_and_is_deterministic() {
+        let found = run_comparison(read_measurements(&["leasekill.jsonl"]), 20, 1);
         let svg = fidelity_plot::svg(&found.families[0]).expect("it draws");
         assert!(
             svg.contains("leasekill: simulation fits the measurements for all 2 metrics") && svg.contains("fail-over"),

@@ -11,7 +11,7 @@ use rollproof::sim::outcome::Verdict;
 use rollproof::sim::{Outcome, Watch};
 
 const CLIENTS: &str = "traffic.users = { from = \"pool:clients\", rps = 20 }";
-const SOUND: &str = "replicas = 2\nreadiness = {}\npre_stop = \"10s\"\npdb = { max_unavailable = 1 }";
+const SAFE_WORKLOAD_KEYS: &str = "replicas = 2\nreadiness = {}\npre_stop = \"10s\"\npdb = { max_unavailable = 1 }";
 
 fn parse(strategy: &str, apps: &str) -> Result<Scenario, scenario::Refused> {
     let text = format!(
@@ -27,7 +27,7 @@ fn cluster(strategy: &str, apps: &str) -> Scenario {
 }
 
 /// A workload with clients.
-fn server(name: &str, keys: &str) -> String {
+fn workload_with_clients(name: &str, keys: &str) -> String {
     format!("[app.{name}]\n{keys}\n{CLIENTS}\n")
 }
 
@@ -35,19 +35,19 @@ fn run(plan: &Scenario) -> Outcome {
     review::run(plan, 1, Watch { trace: true, ..Watch::default() }).expect("the scenario runs").outcome
 }
 
-fn ids(findings: &[Finding]) -> Vec<(&str, &str)> {
+fn finding_ids(findings: &[Finding]) -> Vec<(&str, &str)> {
     findings.iter().map(|finding| (finding.id.as_str(), finding.cause)).collect()
 }
 
-fn advised_until(plan: &Scenario, over: &(dyn Fn() -> bool + Sync)) -> Advice {
+fn run_advise_until(plan: &Scenario, over: &(dyn Fn() -> bool + Sync)) -> Advice {
     let (stop, mut question) = (AtomicBool::new(false), Question::default());
     question.seeds = 4;
     let mut work = Work { jobs: 1, progress: &|_, _, _| {}, stop: &stop, over, journal: &mut NoJournal };
     advise(plan, &question, &mut work).expect("the search ends")
 }
 
-fn advised(plan: &Scenario) -> Advice {
-    advised_until(plan, &|| false)
+fn run_advise(plan: &Scenario) -> Advice {
+    run_advise_until(plan, &|| false)
 }
 
 fn changes(advice: &Advice) -> Vec<String> {
@@ -57,14 +57,14 @@ fn changes(advice: &Advice) -> Vec<String> {
 #[test]
 fn every_blocker_is_reported_with_what_the_remaining_drains_would_do() {
     let apps = [
-        server("ledger", &SOUND.replace("max_unavailable = 1", "min_available = 2")),
-        server("scratch", &format!("{SOUND}\nlocal_data = true")),
-        server("cart", "readiness = {}"),
-        server("web", &SOUND.replace("10s", "0s")),
-        server("api", SOUND),
+        workload_with_clients("ledger", &SAFE_WORKLOAD_KEYS.replace("max_unavailable = 1", "min_available = 2")),
+        workload_with_clients("scratch", &format!("{SAFE_WORKLOAD_KEYS}\nlocal_data = true")),
+        workload_with_clients("cart", "readiness = {}"),
+        workload_with_clients("web", &SAFE_WORKLOAD_KEYS.replace("10s", "0s")),
+        workload_with_clients("api", SAFE_WORKLOAD_KEYS),
     ];
     let outcome = run(&cluster("kubeadm", &apps.concat()));
-    let mut found = ids(&outcome.findings);
+    let mut found = finding_ids(&outcome.findings);
     found[..2].sort_unstable();
     let expected = [
         ("blocks:ledger", "pdb-allows-none"),
@@ -80,7 +80,8 @@ fn every_blocker_is_reported_with_what_the_remaining_drains_would_do() {
 #[test]
 fn a_chain_mentions_only_the_pods_of_its_own_workload() {
     let names = ["basket", "coupon", "till", "audit"];
-    let outcome = run(&cluster("eks-managed", &names.map(|name| server(name, "readiness = {}")).concat()));
+    let outcome =
+        run(&cluster("eks-managed", &names.map(|name| workload_with_clients(name, "readiness = {}")).concat()));
     let of_findings = outcome.findings.iter().map(|finding| &finding.chain);
     assert_eq!(outcome.findings.len(), names.len());
     for chain in of_findings.chain(outcome.reasons.iter().map(|reason| &reason.cause)) {
@@ -94,9 +95,9 @@ fn an_outage_says_what_the_replacement_pod_waited_for_and_names_the_callers() {
     let details = |keys: &str| {
         let db =
             format!("[app.db]\n{keys}\nreadiness = {{ period = \"1s\" }}\ntraffic.web = {{ from = \"app:web\" }}\n");
-        let outcome = run(&cluster("kubeadm", &(db + &server("web", SOUND))));
+        let outcome = run(&cluster("kubeadm", &(db + &workload_with_clients("web", SAFE_WORKLOAD_KEYS))));
         assert_eq!(
-            (ids(&outcome.findings), &outcome.findings[0].affects),
+            (finding_ids(&outcome.findings), &outcome.findings[0].affects),
             (vec![("outage:db", "single-replica")], &vec!["web".to_owned()])
         );
         outcome.findings[0].details.clone().unwrap_or_default()
@@ -109,11 +110,13 @@ fn an_outage_says_what_the_replacement_pod_waited_for_and_names_the_callers() {
 #[test]
 fn a_broken_ingress_controller_is_one_finding_that_affects_its_backends() {
     let backend = |name: &str| {
-        format!("[app.{name}]\n{SOUND}\ntraffic.users = {{ from = \"pool:clients\", via = \"ingress\" }}\n")
+        format!(
+            "[app.{name}]\n{SAFE_WORKLOAD_KEYS}\ntraffic.users = {{ from = \"pool:clients\", via = \"ingress\" }}\n"
+        )
     };
     let apps = format!("[app.ingress]\nrouter = \"nginx\"\nreadiness = {{}}\n{}{}", backend("api"), backend("web"));
     let outcome = run(&cluster("kubeadm", &apps));
-    assert_eq!(ids(&outcome.findings), [("outage:ingress", "single-replica")]);
+    assert_eq!(finding_ids(&outcome.findings), [("outage:ingress", "single-replica")]);
     assert_eq!(outcome.findings[0].affects, ["api", "web"]);
 }
 
@@ -125,8 +128,12 @@ fn an_accepted_finding_stays_listed_and_hides_nothing_else() {
         assert!(!outcome.findings.is_empty());
         (outcome.verdict, open.collect::<Vec<_>>().join(" "))
     };
-    let (cache, web) = (server("cache", "readiness = {}"), server("web", &SOUND.replace("10s", "0s")));
-    let ledger = server("ledger", &SOUND.replace("max_unavailable = 1", "min_available = 2"));
+    let (cache, web) = (
+        workload_with_clients("cache", "readiness = {}"),
+        workload_with_clients("web", &SAFE_WORKLOAD_KEYS.replace("10s", "0s")),
+    );
+    let ledger =
+        workload_with_clients("ledger", &SAFE_WORKLOAD_KEYS.replace("max_unavailable = 1", "min_available = 2"));
     assert_eq!(verdict("outage:cache", std::slice::from_ref(&cache)), (Verdict::Holds, String::new()));
     assert_eq!(verdict("errors:cache", std::slice::from_ref(&cache)), (Verdict::Refuted, "outage:cache".to_owned()));
     assert_eq!(verdict("outage:cache", &[cache, web.clone()]), (Verdict::Refuted, "errors:web".to_owned()));
@@ -136,14 +143,18 @@ fn an_accepted_finding_stays_listed_and_hides_nothing_else() {
 
 #[test]
 fn accepting_the_finding_of_an_unknown_workload_is_an_error() {
-    let refused = parse("kubeadm", &format!("accept = [\"outage:cahce\"]\n{}", server("cache", ""))).unwrap_err();
+    let refused =
+        parse("kubeadm", &format!("accept = [\"outage:cahce\"]\n{}", workload_with_clients("cache", ""))).unwrap_err();
     assert!(refused.to_string().contains("did you mean `outage:cache`?"), "{refused}");
 }
 
 #[test]
 fn a_single_server_gets_a_second_replica_rather_than_a_long_sleep() {
-    let advice =
-        advised(&cluster("eks-managed", &(server("web", "readiness = {}\ngrace = \"3s\"") + &server("api", SOUND))));
+    let advice = run_advise(&cluster(
+        "eks-managed",
+        &(workload_with_clients("web", "readiness = {}\ngrace = \"3s\"")
+            + &workload_with_clients("api", SAFE_WORKLOAD_KEYS)),
+    ));
     let expected = [
         "app.web.replicas=2",
         "app.web.pdb={ max_unavailable = 1 }",
@@ -163,8 +174,11 @@ fn workloads_that_must_not_run_twice_are_left_alone_and_the_obstacle_is_named() 
         ("kind = \"Pod\"", "run the pod in a Deployment"),
         ("role = \"data-store\"\npdb = { min_available = 1 }", "relax the PodDisruptionBudget for a planned outage"),
     ] {
-        let advice =
-            advised(&cluster("eks-managed", &(server("db", keys) + &server("web", &SOUND.replace("10s", "0s")))));
+        let advice = run_advise(&cluster(
+            "eks-managed",
+            &(workload_with_clients("db", keys)
+                + &workload_with_clients("web", &SAFE_WORKLOAD_KEYS.replace("10s", "0s"))),
+        ));
         assert_eq!(changes(&advice), ["app.web.pre_stop=\"10s\""], "{keys}");
         assert_eq!((advice.verdict, advice.findings.len()), (Verdict::Refuted, 1), "{keys}");
         assert!(advice.findings[0].fix.contains(obstacle), "{}", advice.findings[0].fix);
@@ -173,43 +187,49 @@ fn workloads_that_must_not_run_twice_are_left_alone_and_the_obstacle_is_named() 
 
 #[test]
 fn advice_covers_autoscalers_load_balancers_and_the_strategy() {
-    let scaled =
-        advised(&cluster("kubeadm", &server("web", "readiness = {}\nhpa = { min = 1, max = 5, target = 1000 }")));
+    let scaled = run_advise(&cluster(
+        "kubeadm",
+        &workload_with_clients("web", "readiness = {}\nhpa = { min = 1, max = 5, target = 1000 }"),
+    ));
     assert!(scaled.holds() && changes(&scaled).contains(&"app.web.hpa.min=2".to_owned()), "{scaled:#?}");
-    let scratch = advised(&cluster("kubeadm", &server("web", &format!("{SOUND}\nlocal_data = true"))));
+    let scratch = run_advise(&cluster(
+        "kubeadm",
+        &workload_with_clients("web", &format!("{SAFE_WORKLOAD_KEYS}\nlocal_data = true")),
+    ));
     assert_eq!(
         (changes(&scratch), scratch.verdict),
         (vec!["strategy.delete_emptydir_data=true".to_owned()], Verdict::Holds)
     );
     let nlb = format!(
-        "[app.web]\n{SOUND}\nservice = \"LoadBalancer\"\nload_balancer = \"nlb-ip\"\ntraffic.users.from = \"outside\""
+        "[app.web]\n{SAFE_WORKLOAD_KEYS}\nservice = \"LoadBalancer\"\nload_balancer = \"nlb-ip\"\n\
+         traffic.users.from = \"outside\""
     );
-    let nlb = advised(&cluster("eks-managed", &nlb));
+    let nlb = run_advise(&cluster("eks-managed", &nlb));
     assert!(nlb.holds() && changes(&nlb).contains(&"app.web.pre_stop=\"150s\"".to_owned()), "{nlb:#?}");
 }
 
 #[test]
 fn a_fix_that_would_block_the_drain_is_withdrawn() {
     let quota = "[[resource_quota]]\nname = \"small\"\nhard = 1\nper_pod = { web = 1 }\n";
-    let advice = advised(&cluster(
+    let advice = run_advise(&cluster(
         "kubeadm",
-        &format!("cluster.allow_pending_pods = true\n{}{quota}", server("web", "readiness = {}")),
+        &format!("cluster.allow_pending_pods = true\n{}{quota}", workload_with_clients("web", "readiness = {}")),
     ));
-    assert_eq!((changes(&advice), ids(&advice.findings)), (vec![], vec![("outage:web", "single-replica")]));
+    assert_eq!((changes(&advice), finding_ids(&advice.findings)), (vec![], vec![("outage:web", "single-replica")]));
     assert!(advice.findings[0].fix.contains("ResourceQuota small"), "{}", advice.findings[0].fix);
 }
 
 #[test]
 fn a_search_without_time_reports_the_unchanged_scenario() {
-    let advice = advised_until(&cluster("kubeadm", &server("web", "readiness = {}")), &|| true);
+    let advice = run_advise_until(&cluster("kubeadm", &workload_with_clients("web", "readiness = {}")), &|| true);
     assert!(advice.out_of_time && advice.changes.is_empty() && advice.verdict == Verdict::Refuted, "{advice:#?}");
 }
 
 #[test]
 fn advice_for_a_large_cluster_also_fixes_the_workloads_that_few_seeds_spare() {
     let exposed = "replicas = 2\ncpu = 10\nmemory = 10\nreadiness = {}\npre_stop = \"10s\"";
-    let mut apps: String = (0..130).map(|index| server(&format!("a{index}"), exposed)).collect();
-    apps += &server("sound", SOUND);
+    let mut apps: String = (0..130).map(|index| workload_with_clients(&format!("a{index}"), exposed)).collect();
+    apps += &workload_with_clients("sound", SAFE_WORKLOAD_KEYS);
     let plan = scenario::document(&cluster("kubeadm", &apps)).replace("count = 3", "count = 6");
     let plan = Scenario::from_toml(&plan).unwrap();
     let (stop, mut question) = (AtomicBool::new(false), Question::default());
@@ -223,7 +243,7 @@ fn advice_for_a_large_cluster_also_fixes_the_workloads_that_few_seeds_spare() {
     assert!(presumed.finding.problem.starts_with("same risk as a") && presumed.finding.lost == 0, "{presumed:#?}");
 }
 
-fn workload() -> impl Strategy<Value = String> {
+fn any_workload() -> impl Strategy<Value = String> {
     let pdb = prop::sample::select(vec!["\"none\"", "{ max_unavailable = 1 }", "{ min_available = \"100%\" }"]);
     let role = prop::sample::select(vec!["stateless", "data-store", "singleton"]);
     (1..4_u32, 0..3_u32, pdb, role, any::<bool>()).prop_map(|(replicas, sleep, pdb, role, is_probed)| {
@@ -240,15 +260,17 @@ proptest! {
 
     #[test]
     fn findings_match_the_verdict_and_advice_does_no_harm(
-        workloads in prop::collection::vec(workload(), 1..4),
+        workloads in prop::collection::vec(any_workload(), 1..4),
         strategy in prop::sample::select(vec!["kubeadm", "eks-managed", "gke-surge"]),
     ) {
-        let apps = workloads.iter().enumerate().map(|(index, keys)| server(&format!("app{index}"), keys));
+        let apps = workloads.iter().enumerate().map(
+            |(index, keys)| workload_with_clients(&format!("app{index}"), keys)
+        );
         let plan = cluster(strategy, &apps.collect::<String>());
         let before = run(&plan);
         prop_assert_eq!(before.findings.is_empty(), before.verdict != Verdict::Refuted);
 
-        let advice = advised(&plan);
+        let advice = run_advise(&plan);
         let changed = scenario::parse("changed.toml", &advice.document, &[], None).unwrap();
         let after = run(&changed);
         prop_assert!(!advice.holds() || after.verdict == Verdict::Holds);
@@ -266,7 +288,9 @@ proptest! {
 
 #[test]
 fn a_workloads_own_limit_accepts_its_outage_only_up_to_that_duration() {
-    let cache = |keys: &str| server("cache", &format!("replicas = 1\nstart_up = \"20s\"\nreadiness = {{}}\n{keys}"));
+    let cache = |keys: &str| {
+        workload_with_clients("cache", &format!("replicas = 1\nstart_up = \"20s\"\nreadiness = {{}}\n{keys}"))
+    };
     let seconds = run(&cluster("kubeadm", &cache(""))).requests.exposed_s as u64;
     let limited =
         |seconds: u64, more: &str| run(&cluster("kubeadm", &(cache(&format!("max_exposed = \"{seconds}s\"")) + more)));
@@ -274,7 +298,7 @@ fn a_workloads_own_limit_accepts_its_outage_only_up_to_that_duration() {
     assert_eq!((within.verdict, within.findings[0].accepted), (Verdict::Holds, true));
     let beyond = limited(seconds - 1, "");
     assert_eq!((beyond.verdict, beyond.findings[0].accepted), (Verdict::Refuted, false));
-    let other = limited(seconds + 1, &server("web", "replicas = 2"));
+    let other = limited(seconds + 1, &workload_with_clients("web", "replicas = 2"));
     assert_eq!((other.verdict, &*other.findings[0].object.name), (Verdict::Refuted, "web"));
 
     let overruled = parse("kubeadm", &(cache("max_exposed = \"5s\"") + "[objective]\nmax_lost = 10"));

@@ -59,7 +59,7 @@ fn load(name: &str) -> Scenario {
     scenario::load(&path, &[], None).unwrap_or_else(|refused| panic!("{name}: {refused}"))
 }
 
-fn proved(plan: &Scenario, flaw: &Flaw) -> Proof {
+fn run_proof(plan: &Scenario, flaw: &Flaw) -> Proof {
     // One kind of fault is enough to expose these flaws, and keeps the proof fast.
     let kinds = ask::kinds(&["etcd-member-stop".to_owned()]).expect("a kind");
     let laws = (flaw.faults > 0).then(|| vec![flaw.law]);
@@ -80,15 +80,15 @@ fn proved(plan: &Scenario, flaw: &Flaw) -> Proof {
 }
 
 #[test]
-fn every_flaw_is_refuted_by_a_chain_that_names_it_and_every_repaired_twin_holds() {
+fn every_planted_flaw_is_refuted_and_every_repaired_scenario_holds() {
     for flaw in FLAWS {
-        let proof = proved(&load(flaw.name), flaw);
+        let proof = run_proof(&load(flaw.name), flaw);
         assert_eq!(proof.verdict, Verdict::Refuted, "{}: {}", flaw.name, proof.finding);
         let found = proof.counterexample.unwrap_or_else(|| panic!("{}: no run shows it", flaw.name));
         assert_eq!(found.law, flaw.law, "{}", flaw.name);
         assert_eq!(found.faults as u32, flaw.faults, "{}", flaw.name);
         assert!(found.chain.iter().any(|line| line.contains(flaw.says)), "{}: {:#?}", flaw.name, found.chain);
-        let twin = proved(&load(&format!("{}-repaired", flaw.name)), flaw);
+        let twin = run_proof(&load(&format!("{}-repaired", flaw.name)), flaw);
         assert_eq!(twin.verdict, Verdict::Holds, "{}-repaired: {}", flaw.name, twin.finding);
     }
 }
@@ -96,12 +96,12 @@ fn every_flaw_is_refuted_by_a_chain_that_names_it_and_every_repaired_twin_holds(
 /// A missing preStop hook is harmless if the application itself keeps serving after SIGTERM until every kube-proxy has
 /// updated its rules.
 #[test]
-fn a_pre_stop_of_zero_is_harmless_where_the_app_itself_waits_for_longer_than_the_slowest_proxy() {
+fn no_prestop_is_harmless_if_the_app_outwaits_the_slowest_kube_proxy() {
     let proof = |changes: &[&str]| {
         let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("scenarios/flaws/no-pre-stop.toml");
         let changes: Vec<String> = changes.iter().map(|change| (*change).to_owned()).collect();
         let plan = scenario::load(&path, &changes, None).unwrap_or_else(|refused| panic!("{refused}"));
-        proved(&plan, &flaw("no-pre-stop", "no-exposure", "")).verdict
+        run_proof(&plan, &flaw("no-pre-stop", "no-exposure", "")).verdict
     };
     let waits = "app.web.reaction='2s'";
     assert_eq!(proof(&["app.web.reaction='10s'"]), Verdict::Holds, "slack of seconds");
@@ -110,7 +110,7 @@ fn a_pre_stop_of_zero_is_harmless_where_the_app_itself_waits_for_longer_than_the
 }
 
 #[test]
-fn the_folder_holds_pairs_of_twins_and_nothing_else() {
+fn flaws_folder_contains_exactly_the_flawed_and_repaired_pairs() {
     let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("scenarios/flaws");
     let files = std::fs::read_dir(folder).expect("the folder is there").flatten();
     let found: BTreeSet<String> =
@@ -122,7 +122,7 @@ fn the_folder_holds_pairs_of_twins_and_nothing_else() {
 /// Property-based search: among random mutations of a repaired scenario, it finds the planted flaw and shrinks it to a
 /// short scenario with no other flaw.
 #[cfg(feature = "proptest")]
-mod searched {
+mod shrinking {
     use super::*;
     use proptest::prelude::Strategy;
     use proptest::test_runner::TestCaseError;
@@ -132,7 +132,7 @@ mod searched {
 
     const CASES: u32 = 1_000;
     /// The maximum number of non-empty lines in a shrunk scenario.
-    const LINES: usize = 25;
+    const LINES_MAX: usize = 25;
 
     /// Selects the flaws that need no fault and run in milliseconds. `metrics-drained` needs 28 lines and a hundred
     /// times as long, because it has an autoscaled workload, its load and a metrics server.
@@ -141,9 +141,9 @@ mod searched {
     }
 
     /// A scenario key's path and its value, or `None` if the key is absent.
-    type Leaf = (Vec<String>, Option<Value>);
+    type KeyChange = (Vec<String>, Option<Value>);
 
-    fn leaves(table: &Table, path: &[String]) -> Vec<Leaf> {
+    fn leaves(table: &Table, path: &[String]) -> Vec<KeyChange> {
         let within = |(key, value): (&String, &Value)| {
             let path = [path, std::slice::from_ref(key)].concat();
             match value {
@@ -155,22 +155,22 @@ mod searched {
     }
 
     /// The key changes that turn the scenario `from` into `to`.
-    fn changes(from: &Table, to: &Table) -> Vec<Leaf> {
+    fn diff_keys(from: &Table, to: &Table) -> Vec<KeyChange> {
         let (old, new) = (leaves(from, &[]), leaves(to, &[]));
         let gone = old.iter().filter(|(path, _)| new.iter().all(|(other, _)| other != path));
-        let gone: Vec<Leaf> = gone.map(|(path, _)| (path.clone(), None)).collect();
+        let gone: Vec<KeyChange> = gone.map(|(path, _)| (path.clone(), None)).collect();
         let given = new.into_iter().filter(|leaf| !old.contains(leaf));
         given.chain(gone).filter(|(path, _)| path != &["name"] && path != &["about"]).collect()
     }
 
-    fn change(table: &mut Table, path: &[String], value: Option<&Value>) {
+    fn apply_change(table: &mut Table, path: &[String], value: Option<&Value>) {
         match (path, value) {
             ([key], Some(value)) => drop(table.insert(key.clone(), value.clone())),
             ([key], None) => drop(table.remove(key)),
             ([key, rest @ ..], _) => {
                 let inner = table.entry(key.clone()).or_insert_with(|| Value::Table(Table::new()));
                 let Value::Table(inner) = inner else { return };
-                change(inner, rest, value);
+                apply_change(inner, rest, value);
                 if value.is_none() && inner.is_empty() {
                     table.remove(key);
                 }
@@ -179,9 +179,9 @@ mod searched {
         }
     }
 
-    fn changed<'l>(table: &Table, leaves: impl IntoIterator<Item = &'l Leaf>) -> Option<Scenario> {
+    fn with_changes<'l>(table: &Table, leaves: impl IntoIterator<Item = &'l KeyChange>) -> Option<Scenario> {
         let mut table = table.clone();
-        leaves.into_iter().for_each(|(path, value)| change(&mut table, path, value.as_ref()));
+        leaves.into_iter().for_each(|(path, value)| apply_change(&mut table, path, value.as_ref()));
         scenario::parse("near.toml", &table.to_string(), &[], None).ok()
     }
 
@@ -191,25 +191,25 @@ mod searched {
 
     /// Generates valid mutations of the repaired scenario. Each change of this flaw is applied with probability 0.5,
     /// and each change of another flaw with probability 0.05.
-    fn near(flaw: &Flaw, all: &[Leaf]) -> impl Strategy<Value = Case> + use<> {
+    fn mutated_cases(flaw: &Flaw, all: &[KeyChange]) -> impl Strategy<Value = Case> + use<> {
         let repaired = table(&format!("{}-repaired", flaw.name));
-        let own = changes(&repaired, &table(flaw.name));
-        let others = all.iter().filter(|leaf| !own.contains(leaf) && changed(&repaired, [*leaf]).is_some());
+        let own = diff_keys(&repaired, &table(flaw.name));
+        let others = all.iter().filter(|leaf| !own.contains(leaf) && with_changes(&repaired, [*leaf]).is_some());
         let chances = own.iter().map(|_| 0.5).chain(others.clone().map(|_| 0.05));
         let which: Vec<_> = chances.map(proptest::bool::weighted).collect();
-        let leaves: Vec<Leaf> = own.iter().chain(others).cloned().collect();
+        let leaves: Vec<KeyChange> = own.iter().chain(others).cloned().collect();
         (which, seeds()).prop_filter_map("it is valid", move |(which, seed)| {
             let taken = leaves.iter().zip(which).filter(|(_, taken)| *taken).map(|(leaf, _)| leaf);
-            changed(&repaired, taken).map(|scenario| Case { scenario, seed })
+            with_changes(&repaired, taken).map(|scenario| Case { scenario, seed })
         })
     }
 
     /// The searched property. It fails if the scenario violates the flaw's invariant but holds once the repairs in
     /// `mends` are applied.
-    fn is_not_to_blame(flaw: &Flaw, mends: &[Leaf], case: &Case) -> Result<(), TestCaseError> {
+    fn flaw_is_not_sole_cause(flaw: &Flaw, mends: &[KeyChange], case: &Case) -> Result<(), TestCaseError> {
         let breaks = case.run().is_ok_and(|outcome| outcome.reasons.iter().any(|reason| reason.law == flaw.law));
         let whole: Table = case.toml().parse().expect("it is TOML");
-        let mended = || changed(&whole, mends).and_then(|scenario| Case { scenario, seed: case.seed }.run().ok());
+        let mended = || with_changes(&whole, mends).and_then(|scenario| Case { scenario, seed: case.seed }.run().ok());
         match breaks && mended().is_some_and(|outcome| outcome.verdict == Verdict::Holds) {
             true => Err(TestCaseError::fail(format!("{} is to blame", flaw.name))),
             false => Ok(()),
@@ -217,20 +217,20 @@ mod searched {
     }
 
     #[test]
-    fn a_search_finds_each_flaw_and_makes_it_a_short_scenario_with_nothing_else_to_blame() {
-        let of = |flaw: &Flaw| changes(&table(&format!("{}-repaired", flaw.name)), &table(flaw.name));
-        let all: Vec<Leaf> = FLAWS.iter().flat_map(of).collect();
+    fn search_finds_each_flaw_and_shrinks_it_to_a_short_scenario() {
+        let of = |flaw: &Flaw| diff_keys(&table(&format!("{}-repaired", flaw.name)), &table(flaw.name));
+        let all: Vec<KeyChange> = FLAWS.iter().flat_map(of).collect();
         for flaw in FLAWS.iter().filter(|flaw| is_searched(flaw)) {
-            let mends = changes(&table(flaw.name), &table(&format!("{}-repaired", flaw.name)));
+            let mends = diff_keys(&table(flaw.name), &table(&format!("{}-repaired", flaw.name)));
             let search = Search::new(flaw.name).cases(CASES).folder(env!("CARGO_TARGET_TMPDIR")).fewest_keys();
-            let searched = search.find(&near(flaw, &all), |case| is_not_to_blame(flaw, &mends, case));
+            let searched = search.find(&mutated_cases(flaw, &all), |case| flaw_is_not_sole_cause(flaw, &mends, case));
             let found = match searched {
                 Ok(drawn) => panic!("{}: not found in {drawn} cases", flaw.name),
                 Err(unsound) => unsound.found().unwrap_or_else(|| panic!("{}: no case was drawn", flaw.name)),
             };
             let toml = found.case.toml();
             let lines = toml.lines().filter(|line| !line.is_empty()).count();
-            assert!(lines <= LINES, "{}: {lines} lines\n{toml}", flaw.name);
+            assert!(lines <= LINES_MAX, "{}: {lines} lines\n{toml}", flaw.name);
         }
     }
 }

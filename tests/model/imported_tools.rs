@@ -49,25 +49,25 @@ fn imported(text: &str) -> Imported {
 }
 
 /// The `key = value` lines of the first table that starts with `start`, without comments.
-fn lines<'i>(found: &'i Imported, start: &str) -> impl Iterator<Item = &'i str> + use<'i> {
+fn table_lines<'i>(found: &'i Imported, start: &str) -> impl Iterator<Item = &'i str> + use<'i> {
     let (_, rest) = found.scenario.split_once(start).expect("the table exists");
     let table = rest.lines().skip(1).take_while(|line| !line.starts_with('['));
     table.map(|line| line.split_once("  #").map_or(line, |(line, _)| line))
 }
 
 /// The keys of a pool's `strategy` table.
-fn own(found: &Imported, pool: &str) -> Vec<String> {
-    let lines = lines(found, &format!("[[node_pool]]\nname = \"{pool}\""));
+fn pool_strategy_keys(found: &Imported, pool: &str) -> Vec<String> {
+    let lines = table_lines(found, &format!("[[node_pool]]\nname = \"{pool}\""));
     lines.filter_map(|line| line.strip_prefix("strategy.")).map(str::to_owned).collect()
 }
 
 /// A value in `[strategy]`, without quotes. Empty if it is absent.
 fn setting(found: &Imported, key: &str) -> String {
-    let value = lines(found, "\n[strategy]").find_map(|line| line.strip_prefix(key)?.strip_prefix(" = "));
+    let value = table_lines(found, "\n[strategy]").find_map(|line| line.strip_prefix(key)?.strip_prefix(" = "));
     value.unwrap_or_default().replace('"', "")
 }
 
-fn loses(found: &Imported, field: &str) -> bool {
+fn is_not_simulated(found: &Imported, field: &str) -> bool {
     let json = found.json();
     json["lost"]
         .as_array()
@@ -96,16 +96,19 @@ fn karpenter_keeps_its_pool_and_budget_beside_managed_node_groups() {
     let text = node("a", EKS) + &node("k", KARPENTER) + &node_pool("disruption: {budgets: [{nodes: '0'}]}");
     let found = imported(&text);
     assert_eq!(setting(&found, "name"), "eks-managed");
-    assert_eq!(own(&found, "default"), ["name = \"karpenter-drift\"", "budget = 0"]);
+    assert_eq!(pool_strategy_keys(&found, "default"), ["name = \"karpenter-drift\"", "budget = 0"]);
     assert_stalls(&text, "allows 0 nodes");
     let found = imported_with(&text, &Options { strategy: Some("karpenter-drift".to_owned()), ..Options::default() });
-    assert_eq!((own(&found, "default"), own(&found, "system")), (vec!["budget = 0".to_owned()], vec![]));
+    assert_eq!(
+        (pool_strategy_keys(&found, "default"), pool_strategy_keys(&found, "system")),
+        (vec!["budget = 0".to_owned()], vec![])
+    );
 }
 
 #[test]
 fn tools_that_cannot_be_combined_are_reported() {
     let found = imported(&(node("a", "kops.k8s.io/instancegroup: nodes") + &node("k", KARPENTER)));
-    assert!(loses(&found, "upgrade tool"));
+    assert!(is_not_simulated(&found, "upgrade tool"));
     assert_eq!(load(&found).strategy.name(), "kops");
 }
 
@@ -123,7 +126,7 @@ fn the_smallest_active_budget_for_drift_applies() {
     }
     let values = load(&of("{nodes: '0', schedule: 30 9 * * mon-fri, duration: 8h}")).strategy.values;
     assert_eq!(["schedule", "duration"].map(|key| values.span(key)), [570, 480].map(Span::mins));
-    assert!(loses(&of("{nodes: '0', schedule: '*/5 * * * *', duration: 10m}"), "budgets"));
+    assert!(is_not_simulated(&of("{nodes: '0', schedule: '*/5 * * * *', duration: 10m}"), "budgets"));
 }
 
 #[test]
@@ -135,7 +138,7 @@ fn each_part_of_a_split_node_pool_gets_the_whole_budget() {
 }
 
 #[test]
-fn kops_groups_have_their_own_pace_and_surge_only_on_aws() {
+fn kops_groups_have_their_own_rolling_update_and_surge_only_on_aws() {
     let kops =
         |kind: &str, name: &str, spec: &str| object("kops.k8s.io/v1alpha2", kind, name, &format!("spec: {{{spec}}}"));
     let groups =
@@ -143,7 +146,10 @@ fn kops_groups_have_their_own_pace_and_surge_only_on_aws() {
     let on = |cloud: &str| kops("Cluster", "shop", &format!("cloudProvider: {cloud}")) + &groups;
     let live = node("a", "kops.k8s.io/instancegroup: fast") + &node("b", "kops.k8s.io/instancegroup: slow");
     for found in [imported(&on("aws")), imported(&(on("aws") + &live))] {
-        assert_eq!((own(&found, "fast"), own(&found, "slow")), (vec!["max_unavailable = \"100%\"".to_owned()], vec![]));
+        assert_eq!(
+            (pool_strategy_keys(&found, "fast"), pool_strategy_keys(&found, "slow")),
+            (vec!["max_unavailable = \"100%\"".to_owned()], vec![])
+        );
         assert_eq!(setting(&found, "max_surge"), "");
     }
     assert_eq!(setting(&imported(&on("gce")), "max_surge"), "0");
@@ -155,20 +161,23 @@ fn a_cluster_api_topology_gives_each_group_its_settings() {
                   rollout: {strategy: {rollingUpdate: {maxSurge: 0}}}}, {name: b}";
     let spec = format!("spec: {{topology: {{workers: {{machineDeployments: [{groups}]}}}}}}");
     let found = imported(&object("cluster.x-k8s.io/v1beta2", "Cluster", "shop", &spec));
-    assert_eq!(own(&found, "a"), ["max_surge = 0", "node_drain_timeout = \"5s\""]);
-    assert!(own(&found, "b").is_empty());
+    assert_eq!(pool_strategy_keys(&found, "a"), ["max_surge = 0", "node_drain_timeout = \"5s\""]);
+    assert!(pool_strategy_keys(&found, "b").is_empty());
 }
 
 #[test]
-fn eksctl_groups_have_their_own_tool_pace_and_pod_limit() {
+fn eksctl_groups_have_their_own_strategy_concurrency_and_pod_limit() {
     let groups = "nodeGroups: [{name: own, maxPodsPerNode: 11}]\n\
                   managedNodeGroups: [{name: a, desiredCapacity: 3}, \
                   {name: b, spot: true, updateConfig: {maxUnavailable: 2}}]";
     let found = imported(&object("eksctl.io/v1alpha5", "ClusterConfig", "shop", groups));
     assert_eq!(setting(&found, "name"), "eks-managed");
-    assert_eq!([own(&found, "own"), own(&found, "b")].concat(), ["name = \"eksctl\"", "max_unavailable = 2"]);
+    assert_eq!(
+        [pool_strategy_keys(&found, "own"), pool_strategy_keys(&found, "b")].concat(),
+        ["name = \"eksctl\"", "max_unavailable = 2"]
+    );
     assert_eq!(load(&found).spec.pools.iter().next().map(|pool| pool.max_pods), Some(11));
-    assert!(loses(&found, "spot"));
+    assert!(is_not_simulated(&found, "spot"));
     assert_eq!(load(&found).run(1).expect("it runs").upgrade.result, UpgradeResult::Completed);
 }
 
@@ -187,7 +196,7 @@ fn nodes_select_the_strategy_of_their_distribution() {
 }
 
 #[test]
-fn do_not_disrupt_on_a_pod_yields_only_to_time() {
+fn do_not_disrupt_pod_blocks_karpenter_until_a_time_limit_expires() {
     assert_stalls(&(annotated(DO_NOT_DISRUPT) + &node_pool("")), "does not evict pod web");
     let grace = node_pool("template: {spec: {terminationGracePeriod: 2h}}");
     for text in [annotated(DO_NOT_DISRUPT) + &grace, annotated("karpenter.sh/do-not-disrupt: 2h") + &node_pool("")] {

@@ -54,8 +54,8 @@ rps = 400
     scenario::parse("ingress", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"))
 }
 
-const CAREFUL: &str = "pre_stop = \"15s\"\non_sigterm = \"drain\"";
-const ABRUPT: &str = "pre_stop = \"0s\"\non_sigterm = \"exit\"";
+const GRACEFUL_SHUTDOWN: &str = "pre_stop = \"15s\"\non_sigterm = \"drain\"";
+const ABRUPT_EXIT: &str = "pre_stop = \"0s\"\non_sigterm = \"exit\"";
 
 fn lost(scenario: &Scenario, seed: u64) -> u64 {
     let outcome = run(scenario, seed);
@@ -65,12 +65,16 @@ fn lost(scenario: &Scenario, seed: u64) -> u64 {
 }
 
 #[test]
-fn a_tier_and_an_app_that_both_leave_with_care_lose_nothing() {
+fn graceful_ingress_and_backend_lose_no_requests() {
     for router in ["nginx", "envoy", "none"] {
         for rolled in ["web", "front"] {
             for connections in ["new", "kept-alive"] {
                 let group = format!("connections = \"{connections}\"");
-                assert_eq!(lost(&scenario(router, rolled, CAREFUL, CAREFUL, &group), 1), 0, "{router} {rolled}");
+                assert_eq!(
+                    lost(&scenario(router, rolled, GRACEFUL_SHUTDOWN, GRACEFUL_SHUTDOWN, &group), 1),
+                    0,
+                    "{router} {rolled}"
+                );
             }
         }
     }
@@ -78,8 +82,8 @@ fn a_tier_and_an_app_that_both_leave_with_care_lose_nothing() {
 
 /// A request lost at either hop counts, so a graceful backend does not make up for an abrupt front tier.
 #[test]
-fn an_abrupt_tier_loses_requests_though_the_app_behind_it_is_careful() {
-    let finished = finished(&scenario("envoy", "front", CAREFUL, ABRUPT, ""), 1, true);
+fn abrupt_ingress_exit_loses_requests_despite_a_graceful_backend() {
+    let finished = finished(&scenario("envoy", "front", GRACEFUL_SHUTDOWN, ABRUPT_EXIT, ""), 1, true);
     assert_conserved(&finished.outcome);
     let trace = finished.trace.expect("it was asked for");
     let mut lost = 0;
@@ -96,10 +100,10 @@ fn an_abrupt_tier_loses_requests_though_the_app_behind_it_is_careful() {
 /// Source: ingress-nginx `--sync-rate-limit` 0.3 allows one sync every 3.3 s, while Envoy is updated immediately.
 /// Without retries, the slower one loses more.
 #[test]
-fn the_tiers_own_watch_is_the_lag_that_an_abrupt_app_pays_for() {
+fn slower_ingress_sync_loses_more_requests_to_an_abrupt_backend() {
     let once = |router: &str| format!("{{ preset = \"{router}\", next_tries = 0 }}");
     let of = |router: &str| {
-        let text = scenario::resolved(&scenario("envoy", "web", ABRUPT, CAREFUL, "")).to_owned();
+        let text = scenario::resolved(&scenario("envoy", "web", ABRUPT_EXIT, GRACEFUL_SHUTDOWN, "")).to_owned();
         let overrides = [format!("app.front.router={}", once(router))];
         let scenario = scenario::parse("lag", &text, &overrides, None).unwrap_or_else(|refused| panic!("{refused}"));
         (1..=4).map(|seed| lost(&scenario, seed)).sum::<u64>()
@@ -110,8 +114,8 @@ fn the_tiers_own_watch_is_the_lag_that_an_abrupt_app_pays_for() {
 
 /// Source: nginx `proxy_next_upstream error timeout`: a refused connection is retried on the next pod.
 #[test]
-fn a_tier_that_tries_the_next_pod_saves_what_one_refuses() {
-    let scenario = scenario("nginx", "web", ABRUPT, CAREFUL, "");
+fn ingress_retries_hide_refused_and_reset_connections() {
+    let scenario = scenario("nginx", "web", ABRUPT_EXIT, GRACEFUL_SHUTDOWN, "");
     for seed in 1..=4 {
         let outcome = run(&scenario, seed);
         assert_eq!(outcome.requests.by_cause.get(Loss::Refused.name()), None, "{:?}", outcome.requests.by_cause);
@@ -121,13 +125,13 @@ fn a_tier_that_tries_the_next_pod_saves_what_one_refuses() {
 
 /// Compares the mean loss over many seeds in interval mode and per-request mode with a z-test.
 #[test]
-fn counts_and_single_requests_agree_behind_a_tier() {
+fn interval_and_per_request_modes_agree_behind_an_ingress() {
     let group = "idempotent = false\nsteps = [{ at = \"4m\", rps = 0 }]";
     for (connections, seeds) in [("new", 12), ("kept-alive", 24)] {
         for rolled in ["web", "front"] {
             let moments = |mode: &str, first: u64| {
                 let group = format!("{group}\nconnections = \"{connections}\"\nmode = \"{mode}\"");
-                let scenario = scenario("envoy", rolled, ABRUPT, ABRUPT, &group);
+                let scenario = scenario("envoy", rolled, ABRUPT_EXIT, ABRUPT_EXIT, &group);
                 let lost: Vec<f64> = (first..first + seeds).map(|seed| lost(&scenario, seed) as f64).collect();
                 let mean = lost.iter().sum::<f64>() / seeds as f64;
                 let spread = lost.iter().map(|lost| (lost - mean) * (lost - mean)).sum::<f64>() / (seeds - 1) as f64;
@@ -141,17 +145,17 @@ fn counts_and_single_requests_agree_behind_a_tier() {
 }
 
 #[test]
-fn a_front_end_that_calls_through_the_service_follows_its_nodes_rules() {
-    let careful = lost(&scenario("none", "web", CAREFUL, CAREFUL, ""), 2);
-    let abrupt = lost(&scenario("none", "web", ABRUPT, CAREFUL, ""), 2);
+fn frontend_calling_the_service_uses_its_nodes_kube_proxy_rules() {
+    let careful = lost(&scenario("none", "web", GRACEFUL_SHUTDOWN, GRACEFUL_SHUTDOWN, ""), 2);
+    let abrupt = lost(&scenario("none", "web", ABRUPT_EXIT, GRACEFUL_SHUTDOWN, ""), 2);
     assert_eq!(careful, 0);
     assert!(abrupt > 0);
 }
 
 #[test]
-fn the_rate_costs_no_events_behind_a_tier() {
+fn event_count_is_independent_of_the_request_rate_behind_an_ingress() {
     let events = |rps: &str| {
-        let text = scenario::resolved(&scenario("nginx", "web", CAREFUL, CAREFUL, "")).to_owned();
+        let text = scenario::resolved(&scenario("nginx", "web", GRACEFUL_SHUTDOWN, GRACEFUL_SHUTDOWN, "")).to_owned();
         let overrides = [format!("app.web.traffic.users.rps={rps}")];
         let scenario = scenario::parse("rate", &text, &overrides, None).unwrap_or_else(|refused| panic!("{refused}"));
         run(&scenario, 1).events

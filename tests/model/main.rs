@@ -27,9 +27,9 @@ mod findings;
 mod flaws;
 mod imported_tools;
 mod ingress;
+mod instances;
 mod library;
 mod live_dumps;
-mod machines;
 mod manifests;
 #[cfg(feature = "proptest")]
 mod planted;

@@ -42,7 +42,7 @@ tail = \"10s\"
 }
 
 /// Overrides for a kOps upgrade that replaces the workers one at a time.
-const ROLL: [&str; 2] =
+const KOPS_WORKER_UPGRADE: [&str; 2] =
     ["cluster.version.to=\"1.29.5\"", "strategy={ name = \"kops\", instance_groups = \"workers\" }"];
 
 /// The node names of all pods of a workload that were ever bound.
@@ -66,7 +66,12 @@ pool = [\"gpu\", \"spare\"]
 replicas = 6
 spread = \"hosts\"
 ";
-    let only_workers = [ROLL[0], ROLL[1], "node_pool.gpu.upgrade=false", "node_pool.spare.upgrade=false"];
+    let only_workers = [
+        KOPS_WORKER_UPGRADE[0],
+        KOPS_WORKER_UPGRADE[1],
+        "node_pool.gpu.upgrade=false",
+        "node_pool.spare.upgrade=false",
+    ];
     let finished = finished(&cluster(apps, &only_workers), 1, true);
     assert_eq!(finished.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", finished.outcome.upgrade.blocker);
     let count = |app, pool: &str| hosts(&finished, app).iter().filter(|host| host.starts_with(pool)).count();
@@ -77,7 +82,7 @@ spread = \"hosts\"
 }
 
 #[test]
-fn one_pool_or_several_are_read_printed_and_described_alike() {
+fn pool_key_accepts_a_name_or_a_list_and_round_trips() {
     let several = cluster("[app.web]\npool = [\"gpu\", \"workers\"]\n", &[]);
     let web = several.spec.apps.iter().next().expect("one app");
     let pools: Vec<u32> = web.pool.iter().chain(&web.more_pools).map(|pool| pool.0).collect();
@@ -97,7 +102,7 @@ fn one_pool_or_several_are_read_printed_and_described_alike() {
 }
 
 /// Runs `kubectl drain` on the busiest node, with these extra strategy settings.
-fn drained(apps: &str, settings: &str) -> Finished {
+fn run_drain(apps: &str, settings: &str) -> Finished {
     let drain = format!("strategy={{ name = \"kubectl-drain\", nodes = \"busiest\", start = \"1m\"{settings} }}");
     finished(
         &cluster(apps, &[&drain, "node_pool=[{ name = \"workers\", count = 2 }]", "limits.horizon=\"1h\""]),
@@ -107,7 +112,7 @@ fn drained(apps: &str, settings: &str) -> Finished {
 }
 
 /// The times at which a workload's pods were created, and those at which their deletion began.
-fn comings(finished: &Finished, app: &str) -> (Vec<f64>, Vec<f64>) {
+fn creations_and_deletions(finished: &Finished, app: &str) -> (Vec<f64>, Vec<f64>) {
     let trace = finished.trace.as_ref().expect("asked for");
     let (mut created, mut gone) = (Vec::new(), Vec::new());
     for record in &trace.records {
@@ -123,23 +128,23 @@ fn comings(finished: &Finished, app: &str) -> (Vec<f64>, Vec<f64>) {
     (created, gone)
 }
 
-const BARE: &str = "[app.tool]\nkind = \"Pod\"\nreplicas = 4\n";
+const BARE_PODS: &str = "[app.tool]\nkind = \"Pod\"\nreplicas = 4\n";
 
 /// Source: kubectl `pkg/drain/filters.go` unreplicatedFilter: no pod on the node is evicted, not even those with a
 /// controller.
 #[test]
 fn kubectl_refuses_a_node_with_bare_pods_before_it_evicts_anything() {
-    let apps = format!("{BARE}[app.web]\nreplicas = 4\n");
-    let refused = drained(&apps, "").outcome;
+    let apps = format!("{BARE_PODS}[app.web]\nreplicas = 4\n");
+    let refused = run_drain(&apps, "").outcome;
     assert_eq!((refused.upgrade.result, refused.pods.moves), (UpgradeResult::Failed, 0));
     let why = refused.upgrade.blocker.unwrap_or_default();
     assert!(why.contains("Pods that declare no controller (use --force to override): tool-"), "{why}");
     assert_eq!(why.matches("--force").count(), 1, "one reason for all its pods: {why}");
-    let forced = drained(&apps, ", force = true");
+    let forced = run_drain(&apps, ", force = true");
     assert_eq!(forced.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", forced.outcome.upgrade.blocker);
-    let (created, gone) = comings(&forced, "tool");
+    let (created, gone) = creations_and_deletions(&forced, "tool");
     assert!(created.is_empty() && !gone.is_empty(), "nobody makes them anew");
-    let (created, gone) = comings(&forced, "web");
+    let (created, gone) = creations_and_deletions(&forced, "web");
     assert_eq!(created.len(), gone.len(), "a Deployment does");
 }
 
@@ -147,26 +152,26 @@ fn kubectl_refuses_a_node_with_bare_pods_before_it_evicts_anything() {
 /// is reported.
 #[test]
 fn kubectl_refuses_data_in_an_empty_dir_unless_it_may_delete_it() {
-    let apps = format!("{BARE}[app.cache]\nreplicas = 4\nlocal_data = true\n");
-    let why = drained(&apps, "").outcome.upgrade.blocker.unwrap_or_default();
+    let apps = format!("{BARE_PODS}[app.cache]\nreplicas = 4\nlocal_data = true\n");
+    let why = run_drain(&apps, "").outcome.upgrade.blocker.unwrap_or_default();
     assert!(why.contains("--force") && why.contains("--delete-emptydir-data"), "both at once: {why}");
-    let both = format!("{BARE}local_data = true\n");
-    let why = drained(&both, "").outcome.upgrade.blocker.unwrap_or_default();
+    let both = format!("{BARE_PODS}local_data = true\n");
+    let why = run_drain(&both, "").outcome.upgrade.blocker.unwrap_or_default();
     assert!(why.contains("--delete-emptydir-data") && !why.contains("--force"), "{why}");
-    let taken = drained("[app.cache]\nreplicas = 4\nlocal_data = true\n", ", delete_emptydir_data = true");
+    let taken = run_drain("[app.cache]\nreplicas = 4\nlocal_data = true\n", ", delete_emptydir_data = true");
     assert_eq!(taken.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", taken.outcome.upgrade.blocker);
     // DaemonSet pods are skipped before the check for local storage.
     let agent = "[app.agent]\nkind = \"DaemonSet\"\nlocal_data = true\n";
-    assert_eq!(drained(agent, ", ignore_daemonsets = true").outcome.upgrade.result, UpgradeResult::Completed);
+    assert_eq!(run_drain(agent, ", ignore_daemonsets = true").outcome.upgrade.result, UpgradeResult::Completed);
 }
 
 /// Source: kubernetes `job_controller.go` isPodFailed, DefaultJobPodFailureBackOff: a deleted pod counts as failed, and
 /// its replacement is created 10 s later.
 #[test]
-fn a_job_makes_its_pods_anew_after_a_pause() {
-    let finished = drained("[app.batch]\nkind = \"Job\"\nspread = \"together\"\n", "");
+fn job_replaces_an_evicted_pod_after_its_backoff() {
+    let finished = run_drain("[app.batch]\nkind = \"Job\"\nspread = \"together\"\n", "");
     assert_eq!(finished.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", finished.outcome.upgrade.blocker);
-    let (created, gone) = comings(&finished, "batch");
+    let (created, gone) = creations_and_deletions(&finished, "batch");
     let ([created], [gone]) = (&created[..], &gone[..]) else { panic!("{created:?} {gone:?}") };
     assert!((10.0..12.0).contains(&(created - gone)), "{created} after {gone}");
 }
@@ -174,10 +179,10 @@ fn a_job_makes_its_pods_anew_after_a_pause() {
 /// Source: Kubernetes documentation, "Upgrading Linux nodes": `kubectl drain <node> --ignore-daemonsets`; kops
 /// `pkg/instancegroups/instancegroups.go` sets all flags.
 #[test]
-fn a_manual_that_drains_without_flags_stops_where_a_tool_goes_on() {
+fn bare_pods_stop_a_kubeadm_drain_without_force_but_not_kops() {
     let upgrade = |strategy: &str| {
         let strategy = format!("strategy={{ {strategy} }}");
-        let plan = cluster(BARE, &["cluster.version.to=\"1.29.5\"", &strategy]);
+        let plan = cluster(BARE_PODS, &["cluster.version.to=\"1.29.5\"", &strategy]);
         (finished(&plan, 1, false).outcome, all(&plan))
     };
     let (by_the_book, found) = upgrade("name = \"kubeadm\"");
@@ -196,7 +201,7 @@ fn a_manual_that_drains_without_flags_stops_where_a_tool_goes_on() {
 /// Bare pods have no controller to roll them out, so such a stage must fail instead of waiting forever.
 #[test]
 fn a_plan_cannot_roll_bare_pods_out() {
-    let ended = upgraded(BARE, "name = \"plan\", stage = [{ rollout = \"tool\" }]").outcome.upgrade;
+    let ended = run_upgrade(BARE_PODS, "name = \"plan\", stage = [{ rollout = \"tool\" }]").outcome.upgrade;
     let why = ended.blocker.unwrap_or_default();
     assert!(ended.result == UpgradeResult::Failed && why.contains("cannot roll out `tool`"), "{why}");
 }
@@ -204,19 +209,19 @@ fn a_plan_cannot_roll_bare_pods_out() {
 /// Source: kubernetes `disruption.go` getExpectedScale: neither bare pods nor Jobs have a scale, which maxUnavailable
 /// needs.
 #[test]
-fn a_budget_by_scale_lets_no_bare_pod_and_no_jobs_pod_go() {
+fn max_unavailable_pdb_blocks_eviction_of_bare_and_job_pods() {
     for kind in ["Pod", "Job"] {
         let app = |rule: &str| format!("[app.tool]\nkind = \"{kind}\"\nreplicas = 4\npdb = {{ {rule} }}\n");
-        let by_scale = drained(&app("max_unavailable = 2"), ", force = true, drain_timeout = \"5m\"").outcome;
+        let by_scale = run_drain(&app("max_unavailable = 2"), ", force = true, drain_timeout = \"5m\"").outcome;
         assert_eq!((by_scale.upgrade.result, by_scale.pods.moves), (UpgradeResult::Failed, 0), "{kind}");
-        let by_number = drained(&app("min_available = 1"), ", force = true, drain_timeout = \"5m\"").outcome;
+        let by_number = run_drain(&app("min_available = 1"), ", force = true, drain_timeout = \"5m\"").outcome;
         assert_eq!(by_number.upgrade.result, UpgradeResult::Completed, "{kind}: {:?}", by_number.upgrade.blocker);
     }
 }
 
 /// No PDB is suggested for a DaemonSet, which drains skip. Pods without a scale get an integer minAvailable.
 #[test]
-fn a_budget_is_proposed_only_to_pods_that_drains_evict_and_in_a_form_that_allows_something() {
+fn suggested_pdb_fits_the_workload_kind() {
     let users = "[app.tool.traffic.users]\nfrom = \"pool:spare\"\nconnections = \"new\"\nrps = 1\n";
     let found = |kind: &str, more: &str| {
         all(&cluster(&format!("[app.tool]\nkind = \"{kind}\"\nreplicas = 4\n{more}{users}"), &[]))
@@ -232,20 +237,20 @@ fn a_budget_is_proposed_only_to_pods_that_drains_evict_and_in_a_form_that_allows
 }
 
 #[test]
-fn bare_pods_and_jobs_are_read_printed_and_have_no_rollouts() {
-    let apps = format!("{BARE}[app.batch]\nkind = \"Job\"\nlocal_data = true\npdb = {{ min_available = 1 }}\n");
+fn bare_pods_and_jobs_round_trip_and_reject_rollout_keys() {
+    let apps = format!("{BARE_PODS}[app.batch]\nkind = \"Job\"\nlocal_data = true\npdb = {{ min_available = 1 }}\n");
     assert_reads_back(&cluster(&apps, &[]));
     for (key, said) in [
         ("restart_at = \"1m\"", "has no rolling restart"),
         ("hpa = { max = 3 }", "cannot be autoscaled"),
         ("rollout = { max_surge = 1 }", "have no update strategy"),
     ] {
-        let refused = read(&format!("{BARE}{key}\n"), &[]).map(|_| ()).expect_err(key);
+        let refused = read(&format!("{BARE_PODS}{key}\n"), &[]).map(|_| ()).expect_err(key);
         assert!(refused.contains(said), "{key}: {refused}");
     }
 }
 
-const DB: &str = "\
+const LOCAL_VOLUME_DB: &str = "\
 [app.db]
 kind = \"StatefulSet\"
 replicas = 2
@@ -255,19 +260,19 @@ volume = { binds = \"node\" }
 ";
 
 /// Runs a patch upgrade of a cluster with these workloads.
-fn upgraded(apps: &str, strategy: &str) -> Finished {
+fn run_upgrade(apps: &str, strategy: &str) -> Finished {
     finished(&cluster(apps, &["cluster.version.to=\"1.29.5\"", &format!("strategy={{ {strategy} }}")]), 1, true)
 }
 
 /// The node of each successive pod with this name, or `None` for a pod that was never bound.
-fn homes<'f>(finished: &'f Finished, pod: &str) -> Vec<Option<&'f str>> {
+fn nodes_of_pod<'f>(finished: &'f Finished, pod: &str) -> Vec<Option<&'f str>> {
     let trace = finished.trace.as_ref().expect("asked for");
     let pods = trace.names.pods.entries().filter(|(_, name)| *name == pod);
     pods.map(|(pod, _)| trace.hosts[pod].map(|node| trace.names.nodes[node].as_str())).collect()
 }
 
 /// How many of a workload's pods became Ready during the run.
-fn came_back(finished: &Finished, app: &str) -> usize {
+fn ready_transitions(finished: &Finished, app: &str) -> usize {
     let trace = finished.trace.as_ref().expect("asked for");
     let ready = trace.records.iter().filter(|record| match record.fact {
         Fact::PodReady { pod, ready: true } => trace.names.apps[trace.names.app_of[pod]] == app,
@@ -279,22 +284,22 @@ fn came_back(finished: &Finished, app: &str) -> usize {
 /// Source: Kubernetes documentation, "Volumes", local: the volume's node affinity confines its pod to one node.
 #[test]
 fn a_pod_whose_volume_is_on_a_nodes_disk_waits_for_that_node() {
-    let finished = upgraded(DB, "name = \"kubeadm\"");
+    let finished = run_upgrade(LOCAL_VOLUME_DB, "name = \"kubeadm\"");
     assert_eq!(finished.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", finished.outcome.upgrade.blocker);
     for pod in ["db-0", "db-1"] {
-        let homes = homes(&finished, pod);
+        let homes = nodes_of_pod(&finished, pod);
         assert!(homes.len() == 2 && homes[0] == homes[1] && homes[0].is_some(), "{pod}: {homes:?}");
     }
-    assert_eq!(came_back(&finished, "db"), 2);
+    assert_eq!(ready_transitions(&finished, "db"), 2);
 }
 
 /// The node in the volume's affinity never returns. The upgrade fails only if the tool waits for that pod.
 #[test]
-fn a_pod_whose_volume_went_with_its_machine_waits_for_ever() {
-    let finished = upgraded(DB, "name = \"kops\"");
+fn pod_stays_pending_after_its_local_volumes_node_is_replaced() {
+    let finished = run_upgrade(LOCAL_VOLUME_DB, "name = \"kops\"");
     assert_eq!(finished.outcome.upgrade.result, UpgradeResult::Completed, "kops looks at no workload");
-    assert_eq!((homes(&finished, "db-0")[1], came_back(&finished, "db")), (None, 0));
-    let checked = upgraded(&format!("{DB}critical = true\n"), "name = \"kops\"").outcome.upgrade;
+    assert_eq!((nodes_of_pod(&finished, "db-0")[1], ready_transitions(&finished, "db")), (None, 0));
+    let checked = run_upgrade(&format!("{LOCAL_VOLUME_DB}critical = true\n"), "name = \"kops\"").outcome.upgrade;
     let why = checked.blocker.unwrap_or_default();
     assert_eq!(checked.result, UpgradeResult::Failed, "but at critical pods");
     assert!(why.contains("db-") && why.contains("without the pod's local volume"), "{why}");
@@ -302,27 +307,27 @@ fn a_pod_whose_volume_went_with_its_machine_waits_for_ever() {
 
 /// Source: kubernetes `pkg/volume/local`: after reimaging, the node returns but the volume's path does not.
 #[test]
-fn a_wiped_disk_has_the_volume_no_more_and_a_reboot_leaves_it() {
+fn local_volume_survives_an_in_place_upgrade_but_not_reimaging() {
     for (transition, back) in [("upgrade", 2), ("reimage", 0)] {
         let steps =
             format!("\"cordon\", {{ drain = {{}} }}, \"{transition}\", {{ gate = [\"node-ready\"] }}, \"uncordon\"");
         let stage = format!("{{ name = \"disks\", groups = \"workers\", steps = [{steps}] }}");
-        let finished = upgraded(DB, &format!("name = \"plan\", stage = [{stage}]"));
+        let finished = run_upgrade(LOCAL_VOLUME_DB, &format!("name = \"plan\", stage = [{stage}]"));
         assert_eq!(finished.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", finished.outcome.upgrade.blocker);
-        assert_eq!(came_back(&finished, "db"), back, "{transition}");
+        assert_eq!(ready_transitions(&finished, "db"), back, "{transition}");
     }
 }
 
 #[test]
 fn one_volume_on_a_nodes_disk_keeps_all_pods_of_a_deployment_there() {
     let shared = "[app.files]\nreplicas = 3\nvolume = { binds = \"node\" }\n";
-    let finished = upgraded(shared, "name = \"kubeadm\"");
+    let finished = run_upgrade(shared, "name = \"kubeadm\"");
     let hosts = hosts(&finished, "files");
     assert!(hosts.len() == 6 && hosts.iter().all(|host| *host == hosts[0]), "{hosts:?}");
 }
 
 #[test]
-fn a_volume_of_one_node_is_read_printed_and_pointed_at() {
+fn local_volume_round_trips_and_is_flagged_by_static_checks() {
     let rules = |apps: &str, strategy: &str| {
         let plan = cluster(apps, &["cluster.version.to=\"1.29.5\"", &format!("strategy={{ name = \"{strategy}\" }}")]);
         assert_reads_back(&plan);
@@ -332,9 +337,9 @@ fn a_volume_of_one_node_is_read_printed_and_pointed_at() {
             .map(|finding| finding.message)
             .collect()
     };
-    let replaced: Vec<String> = rules(DB, "kops");
+    let replaced: Vec<String> = rules(LOCAL_VOLUME_DB, "kops");
     assert!(replaced.len() == 1 && replaced[0].contains("`kops` replaces nodes"), "{replaced:?}");
-    assert_eq!(rules(DB, "kubeadm"), Vec::<String>::new());
+    assert_eq!(rules(LOCAL_VOLUME_DB, "kubeadm"), Vec::<String>::new());
     let single = rules("[app.files]\nvolume = { binds = \"node\" }\n", "kubeadm");
     assert!(single.len() == 1 && single[0].contains("bound to one node"), "{single:?}");
     assert_eq!(rules("[app.files]\nvolume = { binds = \"zone\" }\n", "kops"), Vec::<String>::new());

@@ -8,7 +8,7 @@ use rollproof::scenario;
 use rollproof::sim::outcome::Verdict;
 
 const CASES: u32 = 1_000;
-const LINES: usize = 25;
+const LINES_MAX: usize = 25;
 
 struct Flaw {
     name: &'static str,
@@ -18,31 +18,35 @@ struct Flaw {
 }
 
 const FLAWS: &[Flaw] = &[
-    Flaw { name: "no-pre-stop", has: |toml| !web(toml).contains("pre_stop"), mended: &["app.web.pre_stop='10s'"] },
+    Flaw {
+        name: "no-pre-stop",
+        has: |toml| !web_table(toml).contains("pre_stop"),
+        mended: &["app.web.pre_stop='10s'"],
+    },
     Flaw {
         name: "pre-stop-fills-grace",
-        has: |toml| web(toml).contains("pre_stop = \"20s\"\ngrace = \"20s\""),
+        has: |toml| web_table(toml).contains("pre_stop = \"20s\"\ngrace = \"20s\""),
         mended: &["app.web.grace='60s'"],
     },
     Flaw {
         name: "single-replica",
-        has: |toml| web(toml).contains("replicas = 1\n"),
+        has: |toml| web_table(toml).contains("replicas = 1\n"),
         mended: &["app.web.replicas=2", "app.web.pdb={max_unavailable=1}"],
     },
     Flaw {
         name: "budget-equals-replicas",
-        has: |toml| web(toml).contains("min_available"),
+        has: |toml| web_table(toml).contains("min_available"),
         mended: &["app.web.pdb={max_unavailable=1}"],
     },
     Flaw {
         name: "all-on-one-node",
-        has: |toml| web(toml).contains("together"),
+        has: |toml| web_table(toml).contains("together"),
         mended: &["app.web.spread='hosts'", "app.web.pdb={max_unavailable=1}"],
     },
     Flaw { name: "no-drain", has: |toml| toml.contains("in-place-no-drain"), mended: &["strategy.name='kops-1.15'"] },
     Flaw {
         name: "deaf-to-sigterm",
-        has: |toml| web(toml).contains("on_sigterm = \"ignore\""),
+        has: |toml| web_table(toml).contains("on_sigterm = \"ignore\""),
         mended: &["app.web.on_sigterm='drain'"],
     },
     Flaw {
@@ -52,24 +56,24 @@ const FLAWS: &[Flaw] = &[
     },
     Flaw {
         name: "exits-at-sigterm",
-        has: |toml| web(toml).contains("on_sigterm = \"exit\""),
+        has: |toml| web_table(toml).contains("on_sigterm = \"exit\""),
         mended: &["app.web.on_sigterm='drain'"],
     },
     Flaw {
         name: "no-readiness-probe",
-        has: |toml| !web(toml).contains("readiness"),
+        has: |toml| !web_table(toml).contains("readiness"),
         mended: &["app.web.readiness={period='2s',failure_threshold=2}"],
     },
 ];
 
 /// The `[app.web]` table of a scenario's TOML.
-fn web(toml: &str) -> &str {
+fn web_table(toml: &str) -> &str {
     let from = toml.find("[app.web]").map_or("", |at| &toml[at..]);
     from.find("\n\n").map_or(from, |end| &from[..=end])
 }
 
 /// The searched property. It fails if the scenario has the flaw, is refuted, and holds once the flaw is fixed.
-fn is_not_to_blame(flaw: &Flaw, case: &Case) -> Result<(), TestCaseError> {
+fn flaw_is_not_sole_cause(flaw: &Flaw, case: &Case) -> Result<(), TestCaseError> {
     if !(flaw.has)(&case.toml()) || case.run()?.verdict != Verdict::Refuted {
         return Ok(());
     }
@@ -81,19 +85,19 @@ fn is_not_to_blame(flaw: &Flaw, case: &Case) -> Result<(), TestCaseError> {
 
 fn search(flaw: &Flaw) -> Box<Found> {
     let search = Search::new(flaw.name).cases(CASES).folder(env!("CARGO_TARGET_TMPDIR")).fewest_keys();
-    match search.find(&cases(), |case| is_not_to_blame(flaw, case)) {
+    match search.find(&cases(), |case| flaw_is_not_sole_cause(flaw, case)) {
         Ok(drawn) => panic!("{}: not found in {drawn} cases", flaw.name),
         Err(unsound) => unsound.found().unwrap_or_else(|| panic!("{}: no case was drawn", flaw.name)),
     }
 }
 
 #[test]
-fn every_planted_flaw_is_found_and_made_a_short_scenario_with_nothing_else_to_blame() {
+fn every_flaw_is_found_and_shrunk_to_a_short_scenario() {
     for flaw in FLAWS {
         let found = search(flaw);
         println!("{}: case {}, seed {}\n{}", flaw.name, found.drawn, found.case.seed, found.case.toml());
-        assert!(found.case.toml().lines().count() <= LINES, "{}:\n{}", flaw.name, found.case.toml());
-        assert!(is_not_to_blame(flaw, &found.case).is_err(), "{}:\n{}", flaw.name, found.case.toml());
+        assert!(found.case.toml().lines().count() <= LINES_MAX, "{}:\n{}", flaw.name, found.case.toml());
+        assert!(flaw_is_not_sole_cause(flaw, &found.case).is_err(), "{}:\n{}", flaw.name, found.case.toml());
     }
 }
 
@@ -126,7 +130,7 @@ fn a_property_that_holds_passes_all_its_cases() {
 }
 
 #[test]
-fn plans_under_faults_are_valid_and_the_fault_to_blame_is_all_that_shrinking_leaves() {
+fn shrinking_keeps_only_the_fault_that_breaks_quorum() {
     let search = Search::new("under-faults").cases(CASES).folder(env!("CARGO_TARGET_TMPDIR")).fewest_keys();
     // With three control-plane nodes, an etcd member that stops while another is being replaced breaks quorum.
     let breaks = |case: &Case| case.run().is_ok_and(|outcome| outcome.etcd.is_some_and(|etcd| etcd.quorum_breaks > 0));
@@ -140,5 +144,5 @@ fn plans_under_faults_are_valid_and_the_fault_to_blame_is_all_that_shrinking_lea
     let found = found.expect_err("some fault does").found().expect("a case was drawn");
     let toml = found.case.toml();
     assert_eq!(found.case.scenario.faults.len(), 1, "{toml}");
-    assert!(toml.lines().count() <= LINES, "{toml}");
+    assert!(toml.lines().count() <= LINES_MAX, "{toml}");
 }

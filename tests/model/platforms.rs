@@ -10,7 +10,7 @@ use crate::common::{finished, run};
 use crate::end_state::{load, outcome, parse};
 
 /// Seven workers in three zones. A surge of seven puts two more nodes in the first zone than in the others.
-const UNEVEN: [&str; 8] = [
+const UNEVEN_ZONES: [&str; 8] = [
     "cluster.control_plane.replicas=3",
     "node_pool.workers.count=7",
     "app.web.replicas=7",
@@ -21,22 +21,22 @@ const UNEVEN: [&str; 8] = [
     "app.web.readiness={}",
 ];
 
-fn with<'a>(base: &[&'a str], more: &[&'a str]) -> Vec<&'a str> {
+fn concat_overrides<'a>(base: &[&'a str], more: &[&'a str]) -> Vec<&'a str> {
     [base, more].concat()
 }
 
-fn rebalanced(outcome: &Outcome) -> Vec<f64> {
+fn rebalancing_durations(outcome: &Outcome) -> Vec<f64> {
     let steps = outcome.upgrade.steps.iter().filter(|step| step.phase == "rebalancing");
     steps.map(|step| step.end_s.unwrap_or(f64::INFINITY) - step.start_s).collect()
 }
 
 #[test]
 fn eks_drains_a_node_before_zone_rebalancing_removes_it() {
-    let scenario = load("eks-managed", &with(&UNEVEN, &["strategy.max_unavailable=7"]));
+    let scenario = load("eks-managed", &concat_overrides(&UNEVEN_ZONES, &["strategy.max_unavailable=7"]));
     for seed in 1..=3 {
         let outcome = run(&scenario, seed);
         assert_eq!(outcome.verdict, Verdict::Holds, "seed {seed}: {:?}", outcome.reasons);
-        assert!(!rebalanced(&outcome).is_empty(), "seed {seed}");
+        assert!(!rebalancing_durations(&outcome).is_empty(), "seed {seed}");
         assert!(outcome.upgrade.remarks.iter().any(|remark| remark.text.starts_with("zone rebalancing: removing")));
     }
 }
@@ -44,8 +44,8 @@ fn eks_drains_a_node_before_zone_rebalancing_removes_it() {
 #[test]
 fn rebalancing_without_a_drain_is_named_as_the_cause_of_the_loss() {
     let more = ["strategy.max_unavailable=7", "node_pool.workers.group.rebalance_drain=0s"];
-    let outcome = finished(&load("eks-managed", &with(&UNEVEN, &more)), 1, true).outcome;
-    assert_eq!((outcome.verdict, rebalanced(&outcome)), (Verdict::Refuted, vec![0.0]));
+    let outcome = finished(&load("eks-managed", &concat_overrides(&UNEVEN_ZONES, &more)), 1, true).outcome;
+    assert_eq!((outcome.verdict, rebalancing_durations(&outcome)), (Verdict::Refuted, vec![0.0]));
     let root = outcome.reasons[0].cause.first().map_or("", String::as_str);
     assert!(root.contains("zone rebalancing"), "{:?}", outcome.reasons[0]);
 }
@@ -53,8 +53,12 @@ fn rebalancing_without_a_drain_is_named_as_the_cause_of_the_loss() {
 #[test]
 fn rebalancing_waits_for_a_blocking_pdb_only_until_its_limit() {
     let more = ["strategy.max_unavailable=7", "app.web.pdb.max_unavailable=0", "strategy.eviction_limit=1h"];
-    let outcome = outcome("eks-managed", &with(&UNEVEN, &more));
-    assert!(matches!(rebalanced(&outcome)[..], [took] if (took - 900.0).abs() < 1e-6), "{:?}", rebalanced(&outcome));
+    let outcome = outcome("eks-managed", &concat_overrides(&UNEVEN_ZONES, &more));
+    assert!(
+        matches!(rebalancing_durations(&outcome)[..], [took] if (took - 900.0).abs() < 1e-6),
+        "{:?}",
+        rebalancing_durations(&outcome)
+    );
     assert!(outcome.upgrade.remarks.iter().any(|remark| remark.text.contains("terminating it with its pods")));
 }
 
@@ -67,35 +71,36 @@ fn nodes_of_separate_groups_are_not_rebalanced_against_each_other() {
             ("blue-green-manual", "strategy.soak=5m"),
             ("karpenter-drift", "strategy.budget=100%"),
         ] {
-            let outcome = outcome(strategy, &[UNEVEN[6], &count, setting]);
+            let outcome = outcome(strategy, &[UNEVEN_ZONES[6], &count, setting]);
             assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{strategy}, {count}");
-            assert_eq!(rebalanced(&outcome), [0.0; 0], "{strategy}, {count}");
+            assert_eq!(rebalancing_durations(&outcome), [0.0; 0], "{strategy}, {count}");
         }
     }
 }
 
 /// The minor version of the workers after each step from 1.`from` to three minor versions later.
-fn jumps(strategy: &str, from: u16, more: &[&str]) -> Vec<u16> {
+fn worker_minor_versions(strategy: &str, from: u16, more: &[&str]) -> Vec<u16> {
     let versions = format!("cluster.version={{ from = \"1.{from}.0\", to = \"1.{}.0\" }}", from + 3);
-    let scenario = load(strategy, &with(&[&versions, "strategy.hops=each-minor", "strategy.hop_nodes=jump"], more));
+    let scenario =
+        load(strategy, &concat_overrides(&[&versions, "strategy.hops=each-minor", "strategy.hop_nodes=jump"], more));
     scenario.strategy.goals.iter().map(|goal| goal.nodes.minor).collect()
 }
 
 #[test]
-fn workers_jump_only_as_far_as_their_platform_allows() {
+fn workers_skip_only_as_many_minor_versions_as_their_platform_allows() {
     for strategy in ["eks-managed", "aks-rolling", "kops", "kubeadm", "blue-green-manual"] {
-        assert_eq!(jumps(strategy, 31, &[]), [31, 31, 34], "{strategy}");
+        assert_eq!(worker_minor_versions(strategy, 31, &[]), [31, 31, 34], "{strategy}");
     }
-    assert_eq!(jumps("gke-surge", 31, &[]), [31, 33, 34]);
-    assert_eq!(jumps("blue-green-manual", 31, &["cluster.control_plane.managed=gke"]), [31, 33, 34]);
-    assert_eq!(jumps("kubeadm", 25, &[]), [26, 27, 28]);
-    assert_eq!(jumps("openshift-mco", 27, &[]), [27, 29, 30]);
+    assert_eq!(worker_minor_versions("gke-surge", 31, &[]), [31, 33, 34]);
+    assert_eq!(worker_minor_versions("blue-green-manual", 31, &["cluster.control_plane.managed=gke"]), [31, 33, 34]);
+    assert_eq!(worker_minor_versions("kubeadm", 25, &[]), [26, 27, 28]);
+    assert_eq!(worker_minor_versions("openshift-mco", 27, &[]), [27, 29, 30]);
 }
 
 #[test]
 fn gke_rejects_a_pool_with_workloads_that_would_fall_three_minor_versions_behind() {
     let hops = ["cluster.version.from=1.32.0", "strategy.hops=each-minor"];
-    let left_out = with(&hops, &["node_pool.fixed.runs_apps=true"]);
+    let left_out = concat_overrides(&hops, &["node_pool.fixed.runs_apps=true"]);
     let refused = parse("gke-surge", &left_out).err().unwrap_or_default();
     assert!(refused.contains("node pool `fixed`") && refused.contains("GKE allows"), "{refused}");
     assert!(parse("gke-surge", &hops).is_ok() && parse("eks-managed", &left_out).is_ok());
@@ -191,7 +196,7 @@ fn a_custom_plan_for_workers_holds_on_a_managed_control_plane_through_several_ve
 fn the_eksctl_timeout_covers_the_whole_node_group() {
     let result = |timeout: &str| {
         let timeout = format!("strategy.drain_timeout={timeout}");
-        run(&load("eksctl", &with(&UNEVEN, &["app.web.spread=hosts", &timeout])), 1).upgrade.result
+        run(&load("eksctl", &concat_overrides(&UNEVEN_ZONES, &["app.web.spread=hosts", &timeout])), 1).upgrade.result
     };
     // Each of the seven drains takes at least the 10 s of the preStop hook.
     assert_eq!([result("50s"), result("5m")], [UpgradeResult::Failed, UpgradeResult::Completed]);

@@ -4,7 +4,7 @@ use rollproof::scenario::{Refused, Scenario, parse, resolved};
 use rollproof::sim::outcome::UpgradeResult;
 
 /// Two pools of three nodes. `own` is added to pool `b`.
-fn text(strategy: &str, own: &str) -> String {
+fn scenario_text(strategy: &str, own: &str) -> String {
     format!(
         "schema = 1\ncluster.version = {{ from = \"1.33.4\", to = \"1.34.0\" }}\nstrategy = {{ {strategy} }}\n\
          [[node_pool]]\nname = \"a\"\ncount = 3\n[[node_pool]]\nname = \"b\"\ncount = 3\n{own}\n"
@@ -12,16 +12,16 @@ fn text(strategy: &str, own: &str) -> String {
 }
 
 fn read(strategy: &str, own: &str) -> Result<Scenario, Refused> {
-    parse("pools", &text(strategy, own), &[], None)
+    parse("pools", &scenario_text(strategy, own), &[], None)
 }
 
-fn seconds(scenario: &Scenario) -> u64 {
+fn upgrade_seconds(scenario: &Scenario) -> u64 {
     let upgrade = scenario.run(1).expect("it runs").upgrade;
     assert_eq!(upgrade.result, UpgradeResult::Completed, "{}: {:?}", scenario.strategy.name(), upgrade.blocker);
     upgrade.seconds as u64
 }
 
-fn error(strategy: &str, own: &str) -> String {
+fn parse_error(strategy: &str, own: &str) -> String {
     read(strategy, own).expect_err("it is refused").to_string()
 }
 
@@ -31,38 +31,41 @@ fn a_setting_applies_to_its_pool_only_and_survives_resolving() {
         let (name, fast) = (format!("name = \"{name}\""), "max_unavailable = 3");
         let one = read(&name, &format!("strategy.{fast}")).expect("it is valid");
         let (none, both) = (read(&name, "").expect("valid"), read(&format!("{name}, {fast}"), "").expect("valid"));
-        let times = [&both, &one, &none].map(seconds);
+        let times = [&both, &one, &none].map(upgrade_seconds);
         assert!(times[0] < times[1] && times[1] < times[2], "{name}: {times:?}");
-        assert_eq!(seconds(&parse("again", resolved(&one), &[], None).expect("it reads back")), times[1]);
+        assert_eq!(upgrade_seconds(&parse("again", resolved(&one), &[], None).expect("it reads back")), times[1]);
     }
 }
 
 #[test]
 fn a_pool_inherits_the_settings_that_it_does_not_give() {
     let cluster = "name = \"gke-surge\", max_surge = 3";
-    let time = |own: &str| seconds(&read(cluster, own).expect("it is valid"));
+    let time = |own: &str| upgrade_seconds(&read(cluster, own).expect("it is valid"));
     assert_eq!(time("strategy.drain_limit = \"30m\""), time(""));
 }
 
 #[test]
 fn karpenter_runs_at_the_same_time_as_the_node_group_updates() {
-    let time = |own: &str| seconds(&read("name = \"eks-managed\"", own).expect("it is valid"));
+    let time = |own: &str| upgrade_seconds(&read("name = \"eks-managed\"", own).expect("it is valid"));
     assert_eq!(time("strategy = { name = \"karpenter-drift\", budget = 3 }"), time("upgrade = false"));
 }
 
 #[test]
 fn what_cannot_be_simulated_is_an_error() {
     assert!(
-        error("name = \"kops\"", "strategy.name = \"karpenter-drift\"").contains("cannot be simulated in a cluster")
+        parse_error("name = \"kops\"", "strategy.name = \"karpenter-drift\"")
+            .contains("cannot be simulated in a cluster")
     );
-    assert!(error("name = \"kured\"", "strategy.max_surge = 1").contains("cannot upgrade one node pool differently"));
-    assert!(error("name = \"kops\"", "strategy.cloudonly = true").contains("unknown key `cloudonly`"));
-    assert!(error("name = \"eks-managed\"", "strategy.name = \"eksctll\"").contains("did you mean `eksctl`?"));
+    assert!(
+        parse_error("name = \"kured\"", "strategy.max_surge = 1").contains("cannot upgrade one node pool differently")
+    );
+    assert!(parse_error("name = \"kops\"", "strategy.cloudonly = true").contains("unknown key `cloudonly`"));
+    assert!(parse_error("name = \"eks-managed\"", "strategy.name = \"eksctll\"").contains("did you mean `eksctl`?"));
 }
 
 #[test]
 fn another_strategy_keeps_what_it_can_and_warns_about_the_rest() {
-    let text = text("name = \"eks-managed\"", "strategy = { name = \"karpenter-drift\", budget = 2 }");
+    let text = scenario_text("name = \"eks-managed\"", "strategy = { name = \"karpenter-drift\", budget = 2 }");
     let under = |name: &str| parse("pools", &text, &[], Some(name)).expect("it is valid");
     assert!(resolved(&under("gke-surge")).contains("[node_pool.strategy]\nname = \"karpenter-drift\"\nbudget = 2\n"));
     let kops = under("kops");
@@ -73,7 +76,7 @@ fn another_strategy_keeps_what_it_can_and_warns_about_the_rest() {
 #[test]
 fn a_kubelet_that_would_break_the_skew_policy_is_refused() {
     let with = |version: &str| format!("nodes = [{{ name = \"old\", version = \"{version}\" }}]");
-    assert!(error("name = \"eks-managed\"", &with("1.30.4")).contains("node old runs kubelet 1.30.4"));
+    assert!(parse_error("name = \"eks-managed\"", &with("1.30.4")).contains("node old runs kubelet 1.30.4"));
     assert!(read("name = \"eks-managed\"", &with("1.31.0")).is_ok());
 }
 

@@ -15,13 +15,13 @@ use rollproof::world::store::ApiError;
 use crate::common::{finished, load};
 
 /// When the fault of these scenarios is injected, in seconds.
-const STRIKE: f64 = 20.0;
+const FAULT_TIME_S: f64 = 20.0;
 /// The measuring script's sleep between two etcd puts, in seconds.
-const SLEEP: f64 = 0.020;
+const PUT_INTERVAL_S: f64 = 0.020;
 
 /// A control plane of `members` nodes whose etcd leader gets `signal`, with one put to each member every 20 ms. `api`
 /// says whether the API servers, which watch etcd, keep running.
-fn leader_stops(members: u32, signal: &str, api: bool, etcd: &str) -> Scenario {
+fn leader_stop_scenario(members: u32, signal: &str, api: bool, etcd: &str) -> Scenario {
     let stops = |master| {
         format!(
             "[[fault]]\nkind = \"api-server-crash\"\ntarget = \"master-{master}\"\nat = \"1s\"\nlasting = \"never\"\n"
@@ -64,22 +64,22 @@ lasting = "never"
 }
 
 /// The etcd version of the measured cluster, which has no pre-vote.
-const MEASURED: &str = r#"version = { from = "3.4.23", to = "3.4.23" }"#;
+const WITHOUT_PRE_VOTE: &str = r#"version = { from = "3.4.23", to = "3.4.23" }"#;
 /// An etcd version with pre-vote, the default since 3.5.
 const WITH_PRE_VOTE: &str = r#"version = { from = "3.5.16", to = "3.5.16" }"#;
 
 /// The probe results of the etcd members that were not stopped.
-fn survivors(scenario: &Scenario, seed: u64) -> Vec<ProbeFigures> {
+fn survivor_results(scenario: &Scenario, seed: u64) -> Vec<ProbeFigures> {
     let run = finished(scenario, seed, true);
     let trace = run.trace.expect("it was asked for");
-    let stopped = stopped(&trace);
+    let stopped = stopped_member(&trace);
     let puts = &run.outcome.probes["puts"];
     let survive = puts.iter().filter(|(label, _)| **label != format!("master-{}", stopped.0 + 1));
     survive.map(|(_, figures)| figures.clone()).collect()
 }
 
 /// The first etcd member that stopped.
-fn stopped(trace: &Trace) -> MasterId {
+fn stopped_member(trace: &Trace) -> MasterId {
     let stop = |fact: &Fact| match *fact {
         Fact::MemberStopped { member } => Some(member),
         _ => None,
@@ -93,19 +93,19 @@ fn median(mut values: Vec<f64>) -> f64 {
 }
 
 #[test]
-fn every_put_sent_to_a_survivor_before_the_new_leader_was_known_fails_after_seven_seconds() {
-    let scenario = leader_stops(3, "kill", false, MEASURED);
+fn etcd_puts_sent_during_an_election_fail_after_seven_seconds() {
+    let scenario = leader_stop_scenario(3, "kill", false, WITHOUT_PRE_VOTE);
     let mut all = Vec::new();
     for seed in 1..=40 {
-        for figures in survivors(&scenario, seed) {
+        for figures in survivor_results(&scenario, seed) {
             let [first, last] = figures.failed_sent_s.expect("some fail");
-            assert!(first - STRIKE < SLEEP + 0.003, "seed {seed}: the first from {first}");
+            assert!(first - FAULT_TIME_S < PUT_INTERVAL_S + 0.003, "seed {seed}: the first from {first}");
             assert!((7.0..7.02).contains(&figures.fail_after_s), "seed {seed}: after {}", figures.fail_after_s);
             // Every put between the first and the last failure fails too.
-            let span = (last - first) / (SLEEP + 0.0015);
+            let span = (last - first) / (PUT_INTERVAL_S + 0.0015);
             assert!((span + 1.0 - figures.failed as f64).abs() < 2.5, "seed {seed}: {} over {span}", figures.failed);
             assert_eq!(figures.sent, figures.ok + figures.failed + figures.in_flight, "seed {seed}");
-            all.push((figures.failed as f64, last - STRIKE));
+            all.push((figures.failed as f64, last - FAULT_TIME_S));
         }
     }
     let (failed, last) = (median(all.iter().map(|x| x.0).collect()), median(all.iter().map(|x| x.1).collect()));
@@ -113,15 +113,18 @@ fn every_put_sent_to_a_survivor_before_the_new_leader_was_known_fails_after_seve
 }
 
 #[test]
-fn sigterm_of_the_leader_costs_a_survivor_two_puts_at_most_and_no_gap_of_a_tenth_of_a_second() {
-    let scenario = leader_stops(3, "term", false, MEASURED);
+fn sigterm_of_the_etcd_leader_fails_at_most_two_puts_per_member() {
+    let scenario = leader_stop_scenario(3, "term", false, WITHOUT_PRE_VOTE);
     for seed in 1..=40 {
-        for figures in survivors(&scenario, seed) {
+        for figures in survivor_results(&scenario, seed) {
             assert!(figures.failed <= 2, "seed {seed}: {}", figures.failed);
             let [gap, since] = figures.longest_ok_gap_s.expect("puts come through");
             assert!(gap < 0.1, "seed {seed}: {gap} from {since}");
             if let Some([first, last]) = figures.failed_sent_s {
-                assert!(last - STRIKE < 0.1 && first >= STRIKE - SLEEP, "seed {seed}: it hands over at once");
+                assert!(
+                    last - FAULT_TIME_S < 0.1 && first >= FAULT_TIME_S - PUT_INTERVAL_S,
+                    "seed {seed}: it hands over at once"
+                );
                 assert!((7.0..7.02).contains(&figures.fail_after_s), "seed {seed}: {}", figures.fail_after_s);
             }
         }
@@ -130,13 +133,13 @@ fn sigterm_of_the_leader_costs_a_survivor_two_puts_at_most_and_no_gap_of_a_tenth
 
 // Source: etcd server/embed/etcd.go, stopServers: shutdown waits for open streams, up to the request timeout.
 #[test]
-fn an_api_servers_watches_hold_the_hand_over_of_a_leaving_leader_back_for_seven_seconds() {
+fn api_server_watches_delay_etcd_leadership_transfer_by_seven_seconds() {
     let hands_over = |api| {
-        let run = finished(&leader_stops(3, "term", api, MEASURED), 3, true);
+        let run = finished(&leader_stop_scenario(3, "term", api, WITHOUT_PRE_VOTE), 3, true);
         let trace = run.trace.expect("it was asked for");
         let leads = |fact: &Fact| matches!(fact, Fact::MemberLeads { .. });
         let mut won = trace.records.iter().filter(|record| leads(&record.fact)).map(|record| record.at.secs_f64());
-        won.next_back().expect("there is a leader") - STRIKE
+        won.next_back().expect("there is a leader") - FAULT_TIME_S
     };
     assert!((7.0..7.1).contains(&hands_over(true)), "{}", hands_over(true));
     assert!((0.0..0.1).contains(&hands_over(false)), "{}", hands_over(false));
@@ -147,15 +150,15 @@ fn an_api_servers_watches_hold_the_hand_over_of_a_leaving_leader_back_for_seven_
 #[test]
 fn pre_vote_shortens_the_longest_outages_after_a_kill_and_so_does_sigterm() {
     let outages = |etcd: &str, signal: &str| -> Vec<f64> {
-        let scenario = leader_stops(3, signal, false, etcd);
+        let scenario = leader_stop_scenario(3, signal, false, etcd);
         let longest = |seed| {
-            let gaps = survivors(&scenario, seed).into_iter().filter_map(|figures| figures.longest_ok_gap_s);
+            let gaps = survivor_results(&scenario, seed).into_iter().filter_map(|figures| figures.longest_ok_gap_s);
             gaps.map(|[gap, _]| gap).fold(0.0, f64::max)
         };
         (1..=150).map(longest).collect()
     };
     let beyond = |gaps: &[f64]| gaps.iter().filter(|gap| **gap > 2.0).count();
-    let (off, on) = (outages(MEASURED, "kill"), outages(WITH_PRE_VOTE, "kill"));
+    let (off, on) = (outages(WITHOUT_PRE_VOTE, "kill"), outages(WITH_PRE_VOTE, "kill"));
     assert!(beyond(&off) >= 4 && beyond(&on) <= 2, "over 2 s: {} without, {} with", beyond(&off), beyond(&on));
     let gentle = outages(WITH_PRE_VOTE, "term");
     assert!(median(gentle) < 0.1 * median(on));
@@ -186,7 +189,7 @@ fn election_gaps(members: u32, etcd: &str, network: &str, seeds: std::ops::Range
 // The expected mean, median, p90 and p99, in seconds, come from a tick-by-tick simulation of etcd's raft.go that is
 // independent of this model.
 #[test]
-fn election_gaps_of_whole_runs_have_the_quantiles_of_the_five_reference_rows() {
+fn election_time_quantiles_match_an_independent_raft_simulation() {
     let fixed = |version: &str, fsync: &str| {
         format!("version = {{ from = \"{version}\", to = \"{version}\" }}, fsync = \"{fsync}\"")
     };
@@ -209,12 +212,12 @@ fn election_gaps_of_whole_runs_have_the_quantiles_of_the_five_reference_rows() {
 }
 
 /// Runs the measured cluster with API writes through its load balancer, while one API server crashes permanently.
-fn server_stops(more: &[&str]) -> (Outcome, Trace) {
+fn run_api_server_crash(more: &[&str]) -> (Outcome, Trace) {
     let text = format!(
         r#"
 schema = 1
 cluster.version = {{ from = "1.20.2", to = "1.20.15" }}
-cluster.etcd = {{ {MEASURED} }}
+cluster.etcd = {{ {WITHOUT_PRE_VOTE} }}
 cluster.timings = {{ network = {{ uniform = ["20us", "100us"] }} }}
 cluster.control_plane = {{ load_balancer = "haproxy", machine = "in-place", controllers = {{ restart = "never" }} }}
 strategy = {{ name = "kops-1.15", start = "10h" }}
@@ -247,10 +250,10 @@ lasting = "never"
 }
 
 /// Each failed write: its send time relative to the fault and its duration, in seconds, and its error.
-fn failed(trace: &Trace) -> Vec<(f64, f64, ApiError)> {
+fn failed_writes(trace: &Trace) -> Vec<(f64, f64, ApiError)> {
     let failed = |fact: &Fact| match *fact {
         Fact::Probed { sent, took, result: Err(error), .. } => {
-            Some((sent.secs_f64() - STRIKE, took.as_secs_f64(), error))
+            Some((sent.secs_f64() - FAULT_TIME_S, took.as_secs_f64(), error))
         }
         _ => None,
     };
@@ -262,9 +265,9 @@ fn failed(trace: &Trace) -> Vec<(f64, f64, ApiError)> {
 // Measured: every third write fails, which is every 0.155 s at one write per 0.0516 s, each after three retries of one
 // second. That lasts from the crash until two health checks, 2 s apart, have failed.
 #[test]
-fn haproxy_refuses_every_third_write_after_three_seconds_until_its_checks_have_found_a_stopped_server() {
-    let (outcome, trace) = server_stops(&[]);
-    let failed = failed(&trace);
+fn haproxy_fails_every_third_write_until_it_detects_a_stopped_api_server() {
+    let (outcome, trace) = run_api_server_crash(&[]);
+    let failed = failed_writes(&trace);
     for (sent, took, error) in &failed {
         assert!((3.0..3.01).contains(took) && *error == ApiError::Refused, "{sent}: {error:?} after {took}");
     }
@@ -281,23 +284,23 @@ fn haproxy_refuses_every_third_write_after_three_seconds_until_its_checks_have_f
 }
 
 #[test]
-fn a_probe_at_its_limit_of_requests_under_way_waits_until_one_ends() {
-    let (free, _) = server_stops(&[]);
-    let (tied, trace) = server_stops(&["probe.writes.in_flight_max=1"]);
+fn probe_at_its_in_flight_limit_waits_for_a_request_to_end() {
+    let (free, _) = run_api_server_crash(&[]);
+    let (tied, trace) = run_api_server_crash(&["probe.writes.in_flight_max=1"]);
     let sent = |outcome: &Outcome| outcome.probes["writes"]["load-balancer"].sent;
     // With one request in flight at a time, each refused write blocks the probe for three seconds.
-    let held = failed(&trace).len() as f64 * 3.0;
+    let held = failed_writes(&trace).len() as f64 * 3.0;
     assert!(held >= 3.0);
     let expected = sent(&free) as f64 - held / 0.0516;
     assert!((sent(&tied) as f64 - expected).abs() < 5.0, "{} of {}, expected {expected}", sent(&tied), sent(&free));
 }
 
 #[test]
-fn probes_change_nothing_in_runs_without_them_and_are_part_of_the_digest_of_runs_with_them() {
+fn synthetic_probes_are_part_of_the_run_digest() {
     let quiet = load("measured-cluster", &[]);
     assert!(quiet.spec.probes.is_empty());
-    let (one, _) = server_stops(&[]);
-    let (other, _) = server_stops(&["probe.writes.interval=\"51ms\""]);
+    let (one, _) = run_api_server_crash(&[]);
+    let (other, _) = run_api_server_crash(&["probe.writes.interval=\"51ms\""]);
     assert_ne!(one.digest, other.digest);
     let empty: BTreeMap<String, BTreeMap<String, ProbeFigures>> = BTreeMap::new();
     assert_ne!(one.probes, empty);

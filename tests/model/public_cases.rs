@@ -6,7 +6,7 @@ fn case(name: &str) -> &'static PublicCase {
     PUBLIC.iter().find(|case| case.name == name).unwrap_or_else(|| panic!("no case is called {name}"))
 }
 
-fn judged(name: &str, seeds: u64) -> Judged {
+fn run_case(name: &str, seeds: u64) -> Judged {
     match case(name).run(seeds) {
         Ok(judged) => judged,
         Err(error) => panic!("{name}: {error}"),
@@ -15,23 +15,23 @@ fn judged(name: &str, seeds: u64) -> Judged {
 
 #[track_caller]
 fn assert_fits(name: &str, seeds: u64) {
-    let Judged { simulated, fits, why } = judged(name, seeds);
+    let Judged { simulated, fits, why } = run_case(name, seeds);
     assert!(fits, "{name}: {simulated}; asked: {why}");
 }
 
 #[test]
-fn a_lost_node_with_the_old_eviction_is_out_for_five_minutes_from_its_last_heartbeat() {
+fn legacy_eviction_removes_a_lost_nodes_pods_after_five_minutes() {
     assert_fits("node-loss-timeout", 6);
 }
 
 #[test]
-fn a_lost_node_with_taints_is_out_for_grace_and_toleration() {
+fn taint_eviction_removes_a_lost_nodes_pods_after_grace_and_toleration() {
     assert_fits("node-loss-taint", 6);
     assert_fits("node-loss-taint-1.32", 6);
 }
 
 #[test]
-fn a_process_that_ignores_sigterm_keeps_its_pod_out_for_the_whole_grace() {
+fn ignoring_sigterm_keeps_a_pod_terminating_for_the_whole_grace_period() {
     assert_fits("sigterm-ignored", 6);
 }
 
@@ -46,12 +46,12 @@ fn endpoint_lag_costs_a_quarter_of_a_percent_and_a_longer_hook_saves_all() {
 }
 
 #[test]
-fn a_grace_shorter_than_the_hook_costs_requests_and_a_longer_one_none() {
+fn grace_period_shorter_than_the_prestop_hook_loses_requests() {
     assert_fits("prestop-grace", 8);
 }
 
 #[test]
-fn a_third_of_the_workers_hang_on_a_dead_master_for_a_quarter_of_an_hour() {
+fn a_third_of_the_workers_hang_on_a_dead_api_server_for_15_minutes() {
     assert_fits("pinned-master", 6);
 }
 
@@ -61,25 +61,25 @@ fn cordons_of_all_ingress_nodes_end_service_up_to_1_18_and_do_nothing_from_1_19(
 }
 
 #[test]
-fn each_clouds_load_balancer_sends_to_what_has_gone_for_as_long_as_was_seen() {
+fn cloud_load_balancers_use_stale_targets_as_long_as_reported() {
     for name in ["alb-restart", "nlb-restart", "google-http-restart", "google-local", "azure-local"] {
         assert_fits(name, 4);
     }
 }
 
 #[test]
-fn drains_of_all_nodes_at_once_stall_and_the_budget_is_named() {
+fn draining_all_nodes_at_once_stalls_and_names_the_pdb() {
     assert_fits("drain-deadlock", 3);
 }
 
 #[test]
-fn drains_cost_what_the_table_says() {
+fn drain_outages_match_the_published_measurements() {
     assert_fits("drain-one-replica", 8);
     assert_fits("drain-prestop", 8);
 }
 
 #[test]
-fn nodes_flap_in_a_cut_only_if_the_controller_manager_outlives_it_and_the_grace_is_short() {
+fn partition_flaps_nodes_only_with_a_long_lease_and_a_short_grace_period() {
     assert_fits("etcd-cut-long-lease", 4);
     assert_fits("etcd-cut-default-lease", 4);
     assert_fits("client-cut", 4);
@@ -88,6 +88,6 @@ fn nodes_flap_in_a_cut_only_if_the_controller_manager_outlives_it_and_the_grace_
 /// A known difference: kube-proxy updates faster in the model than in the source, for an unknown reason.
 #[test]
 fn a_drain_without_a_hook_loses_requests_while_endpoints_propagate() {
-    let judged = judged("drain-no-prestop", 8);
+    let judged = run_case("drain-no-prestop", 8);
     assert!(judged.fits, "{}", judged.simulated);
 }

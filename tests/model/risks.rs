@@ -12,7 +12,7 @@ use rollproof::statistics::binomial::clopper_pearson;
 
 use crate::common::run;
 
-fn tolerant(strategy: &str, sets: &[&str]) -> Scenario {
+fn fault_tolerant(strategy: &str, sets: &[&str]) -> Scenario {
     let sets: Vec<String> = sets.iter().map(|set| (*set).to_owned()).collect();
     let text = shipped::find("fault-tolerant").map_or("", |shipped| shipped.text);
     scenario::parse("tolerant.toml", text, &sets, Some(strategy)).unwrap_or_else(|refused| panic!("{refused}"))
@@ -23,19 +23,19 @@ fn with_work<T>(call: impl FnOnce(&mut Work<'_>) -> T) -> T {
     call(&mut Work { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal })
 }
 
-fn asked(kind: &str) -> Ask {
+fn request_for_kind(kind: &str) -> Ask {
     let kinds = ask::kinds(&[kind.to_owned()]).unwrap_or_else(|unknown| panic!("{unknown}"));
     Ask { kinds, bound: 0.2, statics: false, ..Ask::default() }
 }
 
-fn proved(plan: &Scenario, ask: &Ask) -> Proof {
+fn run_proof(plan: &Scenario, ask: &Ask) -> Proof {
     with_work(|work| prove(plan, ask, work)).unwrap_or_else(|failed| panic!("{failed}"))
 }
 
 #[test]
 fn a_node_failure_during_a_leader_failover_is_a_residual_risk_unless_limits_are_strict() {
-    let (plan, ask) = (tolerant("kubeadm", &[]), asked("node-power-off"));
-    let proof = proved(&plan, &ask);
+    let (plan, ask) = (fault_tolerant("kubeadm", &[]), request_for_kind("node-power-off"));
+    let proof = run_proof(&plan, &ask);
     assert_eq!((proof.verdict, proof.risks.flaws.len()), (Verdict::Holds, 0), "{:#?}", proof.risks.flaws);
     assert_eq!(proof.levels[0].summary, "zero downtime without faults");
     let risk = &proof.risks.residual_risks[0];
@@ -49,13 +49,16 @@ fn a_node_failure_during_a_leader_failover_is_a_residual_risk_unless_limits_are_
 
     let limit = format!("objective.faults.1.max_exposed='{}s'", risk.worst.control_s.unwrap() as u64 + 21);
     for set in ["strict=true", &limit] {
-        assert_eq!(proved(&tolerant("kubeadm", &[set]), &ask).verdict, Verdict::Refuted, "{set}");
+        assert_eq!(run_proof(&fault_tolerant("kubeadm", &[set]), &ask).verdict, Verdict::Refuted, "{set}");
     }
 }
 
 #[test]
 fn two_replicas_are_a_flaw_whose_tested_fix_is_a_third() {
-    let proof = proved(&tolerant("kubeadm", &["app.web.replicas=2", "app.web.pre_stop='5s'"]), &asked("pod-crash"));
+    let proof = run_proof(
+        &fault_tolerant("kubeadm", &["app.web.replicas=2", "app.web.pre_stop='5s'"]),
+        &request_for_kind("pod-crash"),
+    );
     assert_eq!(
         proof.levels.iter().map(|level| level.verdict).collect::<Vec<_>>(),
         [Some(Verdict::Holds), Some(Verdict::Refuted), None]
@@ -71,15 +74,18 @@ fn two_replicas_are_a_flaw_whose_tested_fix_is_a_third() {
 
 #[test]
 fn a_drain_is_never_excused_even_after_a_surge_has_replaced_the_control_plane() {
-    let proof = proved(&tolerant("cluster-api", &["app.web.pre_stop='5s'"]), &asked("controller-manager-crash"));
+    let proof = run_proof(
+        &fault_tolerant("cluster-api", &["app.web.pre_stop='5s'"]),
+        &request_for_kind("controller-manager-crash"),
+    );
     let flaw = &proof.risks.flaws[0];
     assert_eq!((&*flaw.id, flaw.cause), ("time-at-risk/web/control-plane", Some("slow-endpoint-update")));
 }
 
 #[test]
 fn an_api_outage_is_not_excused_as_a_failover() {
-    let plan = tolerant("kops", &["cluster.control_plane={replicas=1}", "objective.quorum_breaks='any'"]);
-    let proof = proved(&plan, &asked("memory-kill"));
+    let plan = fault_tolerant("kops", &["cluster.control_plane={replicas=1}", "objective.quorum_breaks='any'"]);
+    let proof = run_proof(&plan, &request_for_kind("memory-kill"));
     assert!(proof.risks.flaws.iter().any(|flaw| flaw.id == "time-at-risk/web"), "{:#?}", proof.risks);
 }
 
@@ -87,7 +93,7 @@ fn an_api_outage_is_not_excused_as_a_failover() {
 fn only_the_plan_can_violate_a_disruption_budget() {
     let delete = |pod| format!("{{kind='pod-delete',target='web-{pod}',at='10s'}}");
     let faults = format!("fault=[{},{}]", delete(0), delete(1));
-    let outcome = run(&tolerant("kubeadm", &[&faults]), 1);
+    let outcome = run(&fault_tolerant("kubeadm", &[&faults]), 1);
     assert_eq!((outcome.pods.min_ready["web"], outcome.pdb_violations), (1, 0));
 }
 
@@ -95,11 +101,12 @@ fn only_the_plan_can_violate_a_disruption_budget() {
 fn the_chance_of_a_flaw_agrees_with_plain_runs_at_a_high_failure_rate() {
     const RUNS: u64 = 600;
     let three = ["cluster.control_plane.replicas=3", "node_pool.workers.upgrade=false"];
-    let ask = Ask { bound: 0.005, ..asked("etcd-member-stop") };
-    let mut risks = proved(&tolerant("kops", &three), &ask).risks;
+    let ask = Ask { bound: 0.005, ..request_for_kind("etcd-member-stop") };
+    let mut risks = run_proof(&fault_tolerant("kops", &three), &ask).risks;
     risks.assume(FailureRate::MtbfS(2.0 * 3600.0));
     let [low, high] = risks.flaw_total.unwrap().chance_interval;
-    let plain = tolerant("kops", &[three[0], three[1], "fault=[{kind='etcd-member-stop',target='each',every='2h'}]"]);
+    let plain =
+        fault_tolerant("kops", &[three[0], three[1], "fault=[{kind='etcd-member-stop',target='each',every='2h'}]"]);
     let hits = (1..=RUNS).filter(|seed| run(&plain, *seed).etcd.unwrap().quorum_breaks > 0).count();
     let observed = clopper_pearson(hits as u64, RUNS, 0.95);
     assert!(hits > 30 && high < 3.0 * low, "{hits} hits; {low} to {high}");
@@ -120,8 +127,8 @@ fn advice_with_one_fault_adds_control_plane_nodes() {
 #[test]
 fn kubelets_on_a_failed_api_server_are_a_flaw_of_the_load_balancer_and_not_of_the_replica_count() {
     let sets = ["cluster.control_plane.load_balancer='elb-classic'", "cluster.version={from='1.34.3',to='1.35.1'}"];
-    let plan = tolerant("kubeadm", &sets);
-    let proof = proved(&plan, &Ask { bound: 0.01, ..asked("etcd-corrupt-data") });
+    let plan = fault_tolerant("kubeadm", &sets);
+    let proof = run_proof(&plan, &Ask { bound: 0.01, ..request_for_kind("etcd-corrupt-data") });
     let flaw = &proof.risks.flaws[0];
     assert_eq!((&*flaw.id, flaw.cause), ("total-outage/web/control-plane", Some("stranded-kubelets")));
     let fix = flaw.fix.as_ref().unwrap();

@@ -63,7 +63,7 @@ readiness = { period = \"2s\" }
 ";
 
 /// The lifecycle events of the pods whose name starts with `app`, as (time, pod name, event, pod id).
-fn story<'f>(finished: &'f Finished, app: &'f str) -> Vec<(f64, &'f str, &'static str, PodId)> {
+fn pod_events<'f>(finished: &'f Finished, app: &'f str) -> Vec<(f64, &'f str, &'static str, PodId)> {
     let trace = finished.trace.as_ref().expect("asked for");
     let told = trace.records.iter().filter_map(|record| {
         let (pod, what) = match record.fact {
@@ -80,15 +80,15 @@ fn story<'f>(finished: &'f Finished, app: &'f str) -> Vec<(f64, &'f str, &'stati
     told.collect()
 }
 
-fn times(story: &[(f64, &str, &'static str, PodId)], what: &str) -> Vec<f64> {
+fn event_times(story: &[(f64, &str, &'static str, PodId)], what: &str) -> Vec<f64> {
     story.iter().filter(|(_, _, of, _)| *of == what).map(|(at, ..)| *at).collect()
 }
 
-fn named<'s>(story: &'s [(f64, &'s str, &'static str, PodId)], what: &str) -> Vec<&'s str> {
+fn pod_names<'s>(story: &'s [(f64, &'s str, &'static str, PodId)], what: &str) -> Vec<&'s str> {
     story.iter().filter(|(_, _, of, _)| *of == what).map(|(_, name, ..)| *name).collect()
 }
 
-fn healthy_min(finished: &Finished, app: &str) -> u64 {
+fn min_ready_pods(finished: &Finished, app: &str) -> u64 {
     finished.outcome.pods.min_ready[app]
 }
 
@@ -98,11 +98,11 @@ fn healthy_min(finished: &Finished, app: &str) -> u64 {
 fn recreate_makes_the_first_new_pod_when_the_last_old_one_is_gone() {
     let scenario = cluster(WEB, &["app.web.restart_at=\"1m\"", "app.web.rollout.type=\"Recreate\""]);
     let finished = finished(&scenario, 1, true);
-    let story = story(&finished, "web");
-    let (gone, created) = (times(&story, "gone"), times(&story, "created"));
+    let story = pod_events(&finished, "web");
+    let (gone, created) = (event_times(&story, "gone"), event_times(&story, "created"));
     assert_eq!((gone.len(), created.len()), (4, 4), "{story:?}");
     assert!(gone.iter().all(|gone| created.iter().all(|created| gone <= created)), "{story:?}");
-    assert_eq!(healthy_min(&finished, "web"), 0);
+    assert_eq!(min_ready_pods(&finished, "web"), 0);
     assert!(finished.outcome.requests.lost > 0, "nobody is there");
     assert_conserved(&finished.outcome);
 }
@@ -119,12 +119,12 @@ fn a_rolling_update_of_the_same_app_loses_nothing() {
 /// Of R replicas, R - floor(25% of R) stay available. Nothing rolls back, and a condition reports the stall after
 /// `progressDeadlineSeconds`. Source: kubernetes `rolling.go`, `progress.go`.
 #[test]
-fn t11_a_new_version_that_never_gets_ready_stalls_with_enough_of_the_old_one() {
+fn never_ready_version_stalls_a_deployment_within_max_unavailable() {
     for (replicas, least) in [(4_u64, 3), (3, 3), (10, 8)] {
         let replicas_override = format!("app.web.replicas={replicas}");
         let bad = [replicas_override.as_str(), "app.web.restart_at=\"1m\"", "app.web.rollout.image=\"never-ready\""];
         let finished = finished(&cluster(WEB, &bad), 1, true);
-        assert_eq!(healthy_min(&finished, "web"), least, "{replicas} replicas");
+        assert_eq!(min_ready_pods(&finished, "web"), least, "{replicas} replicas");
         assert_eq!(finished.outcome.requests.lost, 0, "the old pods serve on");
         let laws: Vec<&str> = finished.outcome.reasons.iter().map(|reason| reason.law.as_str()).collect();
         assert_eq!(laws, ["rollout-progress"], "{:?}", finished.outcome.reasons);
@@ -135,7 +135,7 @@ fn t11_a_new_version_that_never_gets_ready_stalls_with_enough_of_the_old_one() {
 
 /// Source: kubernetes `progress.go`: a complete rollout has no deadline.
 #[test]
-fn the_deadline_of_a_good_rollout_is_told_by_nobody() {
+fn completed_rollout_does_not_exceed_its_progress_deadline() {
     let scenario = cluster(WEB, &["app.web.restart_at=\"1m\"", "app.web.rollout.progress_deadline=\"120s\""]);
     assert_eq!(run(&scenario, 1).verdict, Verdict::Holds);
 }
@@ -143,22 +143,22 @@ fn the_deadline_of_a_good_rollout_is_told_by_nobody() {
 /// Source: kubernetes `stateful_set_control.go`: pods are updated from the highest ordinal down, each once those above
 /// it are healthy.
 #[test]
-fn a_stateful_set_rolls_from_the_highest_identity_one_at_a_time() {
+fn stateful_set_updates_one_pod_at_a_time_from_the_highest_ordinal() {
     let finished = finished(&cluster(DB, &["app.db.restart_at=\"1m\""]), 1, true);
-    let story = story(&finished, "db");
-    assert_eq!(named(&story, "deleting"), ["db-2", "db-1", "db-0"]);
-    assert_eq!(named(&story, "ready"), ["db-2", "db-1", "db-0"]);
-    for (deleting, ready) in times(&story, "deleting")[1..].iter().zip(times(&story, "ready")) {
+    let story = pod_events(&finished, "db");
+    assert_eq!(pod_names(&story, "deleting"), ["db-2", "db-1", "db-0"]);
+    assert_eq!(pod_names(&story, "ready"), ["db-2", "db-1", "db-0"]);
+    for (deleting, ready) in event_times(&story, "deleting")[1..].iter().zip(event_times(&story, "ready")) {
         assert!(ready <= *deleting, "{story:?}");
     }
-    assert_eq!(healthy_min(&finished, "db"), 2);
+    assert_eq!(min_ready_pods(&finished, "db"), 2);
 }
 
 /// Source: kubernetes `stateful_set_control.go`: ordinals below the partition keep their template.
 #[test]
-fn a_partition_holds_the_lower_identities_back() {
+fn stateful_set_partition_keeps_lower_ordinals_unchanged() {
     let finished = finished(&cluster(DB, &["app.db.restart_at=\"1m\"", "app.db.rollout.partition=2"]), 1, true);
-    assert_eq!(named(&story(&finished, "db"), "deleting"), ["db-2"]);
+    assert_eq!(pod_names(&pod_events(&finished, "db"), "deleting"), ["db-2"]);
 }
 
 /// Source: kubernetes `stateful_set_control.go`; Kubernetes documentation, "Forced rollback".
@@ -166,8 +166,8 @@ fn a_partition_holds_the_lower_identities_back() {
 fn a_stateful_set_whose_new_pod_never_gets_ready_stops_at_that_one() {
     let bad = ["app.db.restart_at=\"1m\"", "app.db.rollout.image=\"never-ready\""];
     let finished = finished(&cluster(DB, &bad), 1, true);
-    assert_eq!(named(&story(&finished, "db"), "deleting"), ["db-2"]);
-    assert_eq!(healthy_min(&finished, "db"), 2);
+    assert_eq!(pod_names(&pod_events(&finished, "db"), "deleting"), ["db-2"]);
+    assert_eq!(min_ready_pods(&finished, "db"), 2);
 }
 
 /// Source: kubernetes `update.go` of the DaemonSet controller: with OnDelete, the controller deletes no pods.
@@ -178,21 +178,21 @@ fn on_delete_replaces_nothing_by_itself() {
         let (restart, kind) =
             (format!("app.{name}.restart_at=\"1m\""), format!("app.{name}.rollout.type=\"OnDelete\""));
         let finished = finished(&cluster(apps, &[&restart, &kind]), 1, true);
-        assert!(story(&finished, name).is_empty(), "{name}");
+        assert!(pod_events(&finished, name).is_empty(), "{name}");
     }
 }
 
 /// Source: `stateful_set_control.go`; Kubernetes documentation, "Force Delete StatefulSet Pods": a pod on a lost node
 /// stays Terminating, and is not replaced until its object is deleted.
 #[test]
-fn an_identity_on_a_lost_node_is_not_replaced_while_its_object_is_there() {
+fn stateful_set_pod_on_a_lost_node_is_not_replaced_while_terminating() {
     let fault = "[[fault]]\nkind = \"node-power-off\"\ntarget = \"workers-1\"\nat = \"1m\"\nlasting = \"never\"\n";
     let finished = finished(&cluster(&format!("{DB}{fault}{WEB}"), &[]), 1, true);
-    let db = story(&finished, "db");
-    let lost = named(&db, "deleting");
+    let db = pod_events(&finished, "db");
+    let lost = pod_names(&db, "deleting");
     assert_eq!(lost.len(), 1, "after the toleration: {db:?}");
-    assert!(!named(&db, "created").contains(&lost[0]), "{db:?}");
-    assert!(!times(&story(&finished, "web"), "created").is_empty(), "a Deployment's pods are replaced");
+    assert!(!pod_names(&db, "created").contains(&lost[0]), "{db:?}");
+    assert!(!event_times(&pod_events(&finished, "web"), "created").is_empty(), "a Deployment's pods are replaced");
     assert!(finished.outcome.reasons.iter().all(|reason| reason.law != "identity"));
 }
 
@@ -204,8 +204,8 @@ fn a_daemon_sets_pod_stays_through_a_drain_of_its_node() {
     let apps = format!("{AGENT}{WEB}");
     let finished = finished(&cluster(&apps, &[drain]), 1, true);
     assert_eq!(finished.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", finished.outcome.upgrade.blocker);
-    assert!(story(&finished, "agent").is_empty());
-    assert!(!story(&finished, "web").is_empty());
+    assert!(pod_events(&finished, "agent").is_empty());
+    assert!(!pod_events(&finished, "web").is_empty());
 }
 
 /// Source: kubectl `pkg/drain/filters.go` daemonSetFilter.
@@ -229,7 +229,7 @@ fn a_daemon_sets_pods_die_with_their_nodes_and_new_nodes_get_their_own() {
     ];
     let finished = finished(&cluster(&format!("{AGENT}{WEB}"), &roll), 1, true);
     assert_eq!(finished.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", finished.outcome.upgrade.blocker);
-    assert_eq!(named(&story(&finished, "agent"), "created").len(), 3);
+    assert_eq!(pod_names(&pod_events(&finished, "agent"), "created").len(), 3);
     let trace = finished.trace.as_ref().expect("asked for");
     let launched = trace.records.iter().find_map(|record| match record.fact {
         Fact::MachineLaunched { node } => Some(node),
@@ -248,12 +248,12 @@ fn a_daemon_sets_pods_die_with_their_nodes_and_new_nodes_get_their_own() {
 fn a_daemon_set_rolls_node_by_node_or_with_a_surge_without_a_gap() {
     let restart = "app.agent.restart_at=\"1m\"";
     let one = finished(&cluster(AGENT, &[restart]), 1, true);
-    assert_eq!(healthy_min(&one, "agent"), 2);
-    assert_eq!(named(&story(&one, "agent"), "gone").len(), 3);
+    assert_eq!(min_ready_pods(&one, "agent"), 2);
+    assert_eq!(pod_names(&pod_events(&one, "agent"), "gone").len(), 3);
     let surge = "app.agent.rollout={ max_surge = 1, max_unavailable = 0 }";
     let beside = finished(&cluster(AGENT, &[restart, surge]), 1, true);
-    assert_eq!(healthy_min(&beside, "agent"), 3);
-    assert_eq!(named(&story(&beside, "agent"), "gone").len(), 3);
+    assert_eq!(min_ready_pods(&beside, "agent"), 3);
+    assert_eq!(pod_names(&pod_events(&beside, "agent"), "gone").len(), 3);
 }
 
 /// Source: kubernetes `update.go` rollingUpdate: a dead node's pod counts as unavailable, so maxUnavailable 1 allows no
@@ -262,15 +262,15 @@ fn a_daemon_set_rolls_node_by_node_or_with_a_surge_without_a_gap() {
 fn one_dead_node_halts_a_daemon_sets_rollout() {
     let fault = "[[fault]]\nkind = \"node-power-off\"\ntarget = \"workers-1\"\nat = \"30s\"\nlasting = \"never\"\n";
     let finished = finished(&cluster(&format!("{AGENT}{fault}"), &["app.agent.restart_at=\"4m\""]), 1, true);
-    let story = story(&finished, "agent");
-    assert_eq!(named(&story, "deleting").len(), 1, "only the dead node's own: {story:?}");
-    assert_eq!(named(&story, "created").len(), 0);
+    let story = pod_events(&finished, "agent");
+    assert_eq!(pod_names(&story, "deleting").len(), 1, "only the dead node's own: {story:?}");
+    assert_eq!(pod_names(&story, "created").len(), 0);
 }
 
 /// Drains that were measured on GKE. Source: one author's table of single runs; see
 /// `scenarios/public/drain-table.toml`.
 #[test]
-fn t10_the_measured_table_of_drains_comes_out() {
+fn drains_match_the_published_gke_measurements() {
     let one = [
         "app.web.replicas=1",
         "app.web.pdb=\"none\"",
@@ -293,7 +293,7 @@ fn t10_the_measured_table_of_drains_comes_out() {
 /// Source: kubernetes `default_preemption.go`: victims are deleted gracefully, lowest priority first, and the preemptor
 /// waits until their resources are free.
 #[test]
-fn a_pod_of_higher_priority_pushes_one_of_the_lowest_out_and_takes_its_room() {
+fn high_priority_pod_preempts_a_lowest_priority_pod() {
     let apps = "\
 [app.batch]
 replicas = 3
@@ -315,19 +315,19 @@ readiness = { period = \"2s\" }
 ";
     let one = ["node_pool=[{ name = \"workers\", count = 3, zones = 3, cpu = 2000 }]", "app.shop.replicas=2"];
     let finished = finished(&cluster(apps, &one), 1, true);
-    let story = story(&finished, "");
-    let victims = named(&story, "preempted");
+    let story = pod_events(&finished, "");
+    let victims = pod_names(&story, "preempted");
     assert_eq!(victims.len(), 1, "{story:?}");
     assert!(victims[0].starts_with("batch"), "the lowest: {victims:?}");
     let gone = story.iter().find(|(_, name, what, _)| *what == "gone" && *name == victims[0]).expect("it goes").0;
     let ready = story.iter().find(|(_, name, what, _)| *what == "ready" && name.starts_with("pay")).expect("it runs").0;
     assert!(gone < ready, "{story:?}");
-    assert_eq!(healthy_min(&finished, "pay"), 1);
+    assert_eq!(min_ready_pods(&finished, "pay"), 1);
 }
 
 /// Source: kubernetes PodPriority: pods of equal or higher priority are not preempted.
 #[test]
-fn nobody_is_preempted_by_a_pod_of_his_own_priority() {
+fn pods_of_equal_priority_are_not_preempted() {
     let apps = "\
 [app.shop]
 replicas = 6
@@ -338,8 +338,8 @@ rollout = { max_surge = 1, max_unavailable = 0 }
 ";
     let full = ["node_pool=[{ name = \"workers\", count = 3, zones = 3, cpu = 2000 }]"];
     let finished = finished(&cluster(apps, &full), 1, true);
-    let story = story(&finished, "shop");
-    assert!(named(&story, "preempted").is_empty() && named(&story, "gone").is_empty(), "{story:?}");
+    let story = pod_events(&finished, "shop");
+    assert!(pod_names(&story, "preempted").is_empty() && pod_names(&story, "gone").is_empty(), "{story:?}");
     let laws: Vec<&str> = finished.outcome.reasons.iter().map(|reason| reason.law.as_str()).collect();
     assert_eq!(laws, ["rollout-progress"], "the surge pod finds no room");
 }
@@ -361,15 +361,15 @@ readiness = { period = \"2s\" }
     let plan = "strategy={ name = \"plan\", start = \"1m\", stage = [{ rollout = \"proxy\" }, { rollout = \"dns\" }] }";
     let good = finished(&cluster(apps, &[plan]), 1, true);
     assert_eq!(good.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", good.outcome.upgrade.blocker);
-    let (proxies, dns) = (story(&good, "proxy"), story(&good, "dns"));
-    assert_eq!(named(&proxies, "gone").len(), 7, "three masters, three workers, one of the clients'");
-    assert!(times(&proxies, "gone").last() < times(&dns, "created").first(), "one after the other");
+    let (proxies, dns) = (pod_events(&good, "proxy"), pod_events(&good, "dns"));
+    assert_eq!(pod_names(&proxies, "gone").len(), 7, "three masters, three workers, one of the clients'");
+    assert!(event_times(&proxies, "gone").last() < event_times(&dns, "created").first(), "one after the other");
     let bad = run(&cluster(apps, &[plan, "app.dns.rollout.image=\"never-ready\""]), 1);
     assert_eq!(bad.upgrade.result, UpgradeResult::Failed, "{:?}", bad.upgrade.blocker);
     assert!(bad.upgrade.blocker.unwrap_or_default().contains("progress deadline"));
 }
 
-const DISKS: &str = "\
+const DB_WITH_VOLUMES: &str = "\
 [app.db]
 kind = \"StatefulSet\"
 replicas = 3
@@ -384,7 +384,7 @@ pdb = { max_unavailable = 1 }
 #[test]
 fn a_pod_whose_volume_is_in_a_zone_without_a_free_node_stays_pending_and_the_blocker_says_why() {
     let drain = "strategy={ name = \"kubectl-drain\", nodes = \"workers-3,workers-2\", start = \"1m\" }";
-    let outcome = run(&cluster(DISKS, &[drain, "limits.horizon=\"3h\""]), 1);
+    let outcome = run(&cluster(DB_WITH_VOLUMES, &[drain, "limits.horizon=\"3h\""]), 1);
     assert_eq!(outcome.upgrade.result, UpgradeResult::Stalled, "{:?}", outcome.upgrade.blocker);
     let why = outcome.upgrade.blocker.unwrap_or_default();
     assert!(why.contains("Pending: 0/") && why.contains("(the volume is in zone-c)"), "{why}");
@@ -394,9 +394,9 @@ fn a_pod_whose_volume_is_in_a_zone_without_a_free_node_stays_pending_and_the_blo
 /// Source: `reconciler.go`: the volume is detached once it is unmounted, then attached to the new node, and then the
 /// pod starts.
 #[test]
-fn a_rolled_identity_waits_for_its_disk_to_follow_only_when_it_moves_to_another_node() {
-    let stays = finished(&cluster(DISKS, &["app.db.restart_at=\"1m\""]), 1, true);
-    let mut at = story(&stays, "db-2");
+fn stateful_set_pod_waits_for_volume_reattachment_only_on_a_new_node() {
+    let stays = finished(&cluster(DB_WITH_VOLUMES, &["app.db.restart_at=\"1m\""]), 1, true);
+    let mut at = pod_events(&stays, "db-2");
     at.retain(|(_, _, what, _)| *what == "created" || *what == "ready");
     assert!(at[1].0 - at[0].0 < 15.0, "its node is the only one of its zone: {at:?}");
     let roll = [
@@ -404,15 +404,15 @@ fn a_rolled_identity_waits_for_its_disk_to_follow_only_when_it_moves_to_another_
         "strategy={ name = \"kops\", instance_groups = \"workers\" }",
         "limits.horizon=\"2h\"",
     ];
-    let moves = finished(&cluster(DISKS, &roll), 1, true);
+    let moves = finished(&cluster(DB_WITH_VOLUMES, &roll), 1, true);
     assert_eq!(moves.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", moves.outcome.upgrade.blocker);
-    assert_eq!(named(&story(&moves, "db"), "created").len(), 3);
-    assert_eq!(healthy_min(&moves, "db"), 2);
+    assert_eq!(pod_names(&pod_events(&moves, "db"), "created").len(), 3);
+    assert_eq!(min_ready_pods(&moves, "db"), 2);
 }
 
 /// Source: `attach_detach_controller.go` ReconcilerMaxWaitForUnmountDuration; kubernetes issue 53059, 6 to 10 minutes.
 #[test]
-fn a_disk_that_its_lost_node_never_unmounted_is_taken_by_force_after_six_minutes() {
+fn volume_of_a_lost_node_is_force_detached_after_six_minutes() {
     let drain_none = [
         "strategy={ name = \"plan\", start = \"1m\", stage = [{ groups = \"workers\", first = 1, steps = [\"terminate\"] }] }",
         "node_pool=[{ name = \"workers\", count = 4, zones = 1 }]",
@@ -420,11 +420,11 @@ fn a_disk_that_its_lost_node_never_unmounted_is_taken_by_force_after_six_minutes
         "cluster.version.to=\"1.29.5\"",
         "limits={ horizon = \"40m\", tail = \"15m\" }",
     ];
-    let apps = format!("{DISKS}[objective]\nmax_lost = \"any\"\nmax_exposed = \"any\"\n");
+    let apps = format!("{DB_WITH_VOLUMES}[objective]\nmax_lost = \"any\"\nmax_exposed = \"any\"\n");
     let lost = finished(&cluster(&apps, &drain_none), 1, true);
-    let db = story(&lost, "db");
-    let gone = times(&db, "gone");
-    let ready = times(&db, "ready");
+    let db = pod_events(&lost, "db");
+    let gone = event_times(&db, "gone");
+    let ready = event_times(&db, "ready");
     assert_eq!((gone.len(), ready.len()), (1, 1), "{db:?}");
     let waited = ready[0] - gone[0];
     assert!((360.0..420.0).contains(&waited), "{waited}");
@@ -462,6 +462,6 @@ host_network = true
 restart_at = \"1m\"
 ";
     let finished = finished(&cluster(&format!("{proxy}{WEB}"), &[]), 1, true);
-    assert_eq!(named(&story(&finished, "kube-proxy"), "gone").len(), 7);
+    assert_eq!(pod_names(&pod_events(&finished, "kube-proxy"), "gone").len(), 7);
     assert_eq!(finished.outcome.verdict, Verdict::Holds, "{:?}", finished.outcome.reasons);
 }

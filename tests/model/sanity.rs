@@ -13,7 +13,7 @@ use rollproof::world::store::{ApiError, Component, Endpoint, NodeReady};
 use crate::common::{assert_conserved, finished};
 
 /// When the first fault of these scenarios is injected, in seconds.
-const STRIKE: f64 = 60.0;
+const FAULT_TIME_S: f64 = 60.0;
 /// The request rate of the workload's clients, per second.
 const RPS: f64 = 100.0;
 /// The workload's pod count: one on each worker.
@@ -21,7 +21,7 @@ const PODS: f64 = 4.0;
 
 /// The TOML of a cluster on Kubernetes 1.`minor` with four workers, one pod on each, and two client nodes. The run ends
 /// before the upgrade starts.
-fn cluster(minor: u32, more: &str) -> String {
+fn cluster_toml(minor: u32, more: &str) -> String {
     format!(
         r#"
 schema = 1
@@ -61,11 +61,11 @@ horizon = "5m"
     )
 }
 
-fn fault(kind: &str, target: &str, at: &str, more: &str) -> String {
+fn fault_table(kind: &str, target: &str, at: &str, more: &str) -> String {
     format!("[[fault]]\nkind = \"{kind}\"\ntarget = \"{target}\"\nat = \"{at}\"\n{more}\n")
 }
 
-fn read(text: &str, overrides: &[&str], strategy: Option<&str>) -> Scenario {
+fn parse_scenario(text: &str, overrides: &[&str], strategy: Option<&str>) -> Scenario {
     let overrides: Vec<String> = overrides.iter().map(|&text| text.to_owned()).collect();
     match scenario::parse("sanity", text, &overrides, strategy) {
         Ok(scenario) => scenario,
@@ -74,31 +74,31 @@ fn read(text: &str, overrides: &[&str], strategy: Option<&str>) -> Scenario {
 }
 
 /// A run's outcome and trace.
-struct Story {
+struct TracedRun {
     outcome: Outcome,
     trace: Trace,
 }
 
-impl Story {
-    fn of(scenario: &Scenario, seed: u64) -> Story {
+impl TracedRun {
+    fn of(scenario: &Scenario, seed: u64) -> TracedRun {
         let finished = finished(scenario, seed, true);
         assert_conserved(&finished.outcome);
-        Story { outcome: finished.outcome, trace: finished.trace.expect("it was asked for") }
+        TracedRun { outcome: finished.outcome, trace: finished.trace.expect("it was asked for") }
     }
 
     /// The times of the trace events that match `wanted`, in seconds after the first fault.
     fn times<'a>(&'a self, wanted: impl Fn(&Fact) -> bool + 'a) -> impl Iterator<Item = f64> + 'a {
         let of_interest = move |record: &&Record| wanted(&record.fact);
-        self.trace.records.iter().filter(of_interest).map(|record| record.at.secs_f64() - STRIKE)
+        self.trace.records.iter().filter(of_interest).map(|record| record.at.secs_f64() - FAULT_TIME_S)
     }
 
     /// The time of the first matching trace event at or after the first fault, relative to that fault.
-    fn first(&self, wanted: impl Fn(&Fact) -> bool) -> Option<f64> {
+    fn first_time(&self, wanted: impl Fn(&Fact) -> bool) -> Option<f64> {
         self.times(wanted).find(|at| *at >= 0.0)
     }
 
     /// The first `web` pod whose deletion was requested.
-    fn deleted(&self) -> rollproof::world::ids::PodId {
+    fn first_deleted_pod(&self) -> rollproof::world::ids::PodId {
         let asked = |record: &Record| match record.fact {
             Fact::PodDeleting { pod } if self.trace.names.pods[pod].starts_with("web-") => Some(pod),
             _ => None,
@@ -108,9 +108,9 @@ impl Story {
 
     /// When kube-proxy on the last client node updated its rules after the pod left the EndpointSlices, in seconds
     /// after the first fault.
-    fn all_follow(&self, pod: rollproof::world::ids::PodId) -> f64 {
+    fn rules_updated_at(&self, pod: rollproof::world::ids::PodId) -> f64 {
         let left = |fact: &Fact| matches!(fact, Fact::EndpointSet { pod: of, endpoint } if *of == pod && *endpoint != Endpoint::Ready);
-        let left = self.first(left).expect("it left the slices");
+        let left = self.first_time(left).expect("it left the slices");
         let nodes = self.trace.names.nodes.iter().enumerate().filter(|(_, name)| name.starts_with("clients-"));
         let follows = |index: usize| {
             let programmed =
@@ -123,18 +123,18 @@ impl Story {
     /// The requests lost for one cause up to `end` seconds after the first fault.
     fn lost_until(&self, end: f64, of: Loss) -> u64 {
         let count = |record: &Record| match record.fact {
-            Fact::RequestsLost { loss, count, .. } if loss == of && record.at.secs_f64() - STRIKE <= end => count,
+            Fact::RequestsLost { loss, count, .. } if loss == of && record.at.secs_f64() - FAULT_TIME_S <= end => count,
             _ => 0,
         };
         self.trace.records.iter().map(count).sum()
     }
 
     /// The periods in which a pool's nodes had the Ready condition Unknown, as (node name, start, end).
-    fn unknown(&self, pool: &str) -> Vec<(String, f64, f64)> {
+    fn unknown_periods(&self, pool: &str) -> Vec<(String, f64, f64)> {
         let mut found: Vec<(String, f64, f64)> = Vec::new();
         for record in &self.trace.records {
             let Fact::NodeReadyIs { node, ready } = record.fact else { continue };
-            let (name, at) = (&self.trace.names.nodes[node], record.at.secs_f64() - STRIKE);
+            let (name, at) = (&self.trace.names.nodes[node], record.at.secs_f64() - FAULT_TIME_S);
             match ready {
                 NodeReady::Unknown if name.starts_with(pool) => found.push((name.clone(), at, f64::INFINITY)),
                 _ => {
@@ -161,13 +161,13 @@ fn assert_within(all: &[f64], least: f64, most: f64) {
 /// simulation of these rules for three members with PreVote gives a mean of 1.24 s and a p99 of 1.82 s.
 #[test]
 fn a_killed_etcd_leader_blocks_writes_for_an_election() {
-    let kill = fault("etcd-member-stop", "etcd-leader", "60s", "lasting = \"never\"");
-    let scenario = read(&cluster(25, &kill), &["limits.horizon=\"70s\""], None);
+    let kill = fault_table("etcd-member-stop", "etcd-leader", "60s", "lasting = \"never\"");
+    let scenario = parse_scenario(&cluster_toml(25, &kill), &["limits.horizon=\"70s\""], None);
     let mut gaps = Vec::new();
     for seed in 1..=60 {
-        let story = Story::of(&scenario, seed);
+        let story = TracedRun::of(&scenario, seed);
         let again = |fact: &Fact| matches!(fact, Fact::ApiServes { answering: 1.., .. });
-        let led = story.first(|fact| matches!(fact, Fact::MemberLeads { .. })).expect("another leads");
+        let led = story.first_time(|fact| matches!(fact, Fact::MemberLeads { .. })).expect("another leads");
         let gap = story.times(again).find(|at| *at >= led).expect("the API answers again");
         let etcd = story.outcome.etcd.expect("etcd is observable");
         assert_eq!((etcd.quorum_breaks, etcd.min_members), (0, 2), "no majority is lost with one of three");
@@ -181,15 +181,15 @@ fn a_killed_etcd_leader_blocks_writes_for_an_election() {
 /// Source: etcd `server/config` ReqTimeout (5 s plus two election timeouts): the member that accepted a proposal waits
 /// this long if the proposal is lost with the leader.
 #[test]
-fn a_write_under_way_when_the_etcd_leader_is_killed_hangs_for_seven_seconds() {
+fn in_flight_write_hangs_for_seven_seconds_when_the_etcd_leader_is_killed() {
     let faults = [
-        fault("pod-delete", "web-0", "59990ms", ""),
-        fault("etcd-member-stop", "etcd-leader", "60s", "lasting = \"never\""),
+        fault_table("pod-delete", "web-0", "59990ms", ""),
+        fault_table("etcd-member-stop", "etcd-leader", "60s", "lasting = \"never\""),
     ];
-    let scenario = read(&cluster(25, &faults.concat()), &["limits.horizon=\"75s\""], None);
+    let scenario = parse_scenario(&cluster_toml(25, &faults.concat()), &["limits.horizon=\"75s\""], None);
     let mut hung = Vec::new();
     for seed in 1..=60 {
-        let story = Story::of(&scenario, seed);
+        let story = TracedRun::of(&scenario, seed);
         hung.extend(story.times(|fact| matches!(fact, Fact::ApiFailed { error: ApiError::Unavailable })));
     }
     // No write times out early, and none that was sent after the election hangs.
@@ -199,16 +199,16 @@ fn a_write_under_way_when_the_etcd_leader_is_killed_hangs_for_seven_seconds() {
 
 /// Source: etcd `server/embed/etcd.go` Close: client streams get up to 7 s, and only then is leadership transferred.
 #[test]
-fn an_etcd_leader_that_is_asked_to_stop_hands_over_and_serves_nobody_meanwhile() {
-    let stop = fault("etcd-member-stop", "etcd-leader", "60s", "signal = \"term\"\nlasting = \"9s\"");
-    let scenario = read(&cluster(25, &stop), &["limits.horizon=\"90s\""], None);
+fn etcd_leader_stops_serving_on_sigterm_and_then_transfers_leadership() {
+    let stop = fault_table("etcd-member-stop", "etcd-leader", "60s", "signal = \"term\"\nlasting = \"9s\"");
+    let scenario = parse_scenario(&cluster_toml(25, &stop), &["limits.horizon=\"90s\""], None);
     for seed in 1..=20 {
-        let story = Story::of(&scenario, seed);
+        let story = TracedRun::of(&scenario, seed);
         let etcd = story.outcome.etcd.as_ref().expect("etcd is observable");
         assert!(etcd.no_leader_s < 0.1 && story.outcome.api.longest_gap_s < 0.1, "seed {seed}: {etcd:?}");
-        let led = story.first(|fact| matches!(fact, Fact::MemberLeads { .. })).expect("another leads");
-        let two = story.first(|fact| matches!(fact, Fact::ApiServes { answering: 2, in_rotation: 3 }));
-        let stopped = story.first(|fact| matches!(fact, Fact::MemberStopped { .. })).expect("it stops");
+        let led = story.first_time(|fact| matches!(fact, Fact::MemberLeads { .. })).expect("another leads");
+        let two = story.first_time(|fact| matches!(fact, Fact::ApiServes { answering: 2, in_rotation: 3 }));
+        let stopped = story.first_time(|fact| matches!(fact, Fact::MemberStopped { .. })).expect("it stops");
         assert_eq!(two, Some(0.0), "its own API server is without etcd at once, seed {seed}");
         assert_within(&[led, stopped], 7.0, 8.2);
         let three = story.times(|fact| matches!(fact, Fact::ApiServes { answering: 3, .. })).find(|at| *at > 0.0);
@@ -221,19 +221,19 @@ fn an_etcd_leader_that_is_asked_to_stop_hands_over_and_serves_nobody_meanwhile()
 #[test]
 fn a_killed_controller_manager_freezes_endpoints_and_replacements_until_another_leads() {
     let faults = [
-        fault("controller-manager-crash", "kcm-leader", "60s", "lasting = \"never\""),
-        fault("pod-delete", "web-0", "60010ms", ""),
+        fault_table("controller-manager-crash", "kcm-leader", "60s", "lasting = \"never\""),
+        fault_table("pod-delete", "web-0", "60010ms", ""),
     ];
-    let scenario = read(&cluster(20, &faults.concat()), &["limits.horizon=\"130s\""], None);
+    let scenario = parse_scenario(&cluster_toml(20, &faults.concat()), &["limits.horizon=\"130s\""], None);
     let (mut frozen, mut refusals) = (Vec::new(), 0);
     for seed in 1..=30 {
-        let story = Story::of(&scenario, seed);
-        let pod = story.deleted();
+        let story = TracedRun::of(&scenario, seed);
+        let pod = story.first_deleted_pod();
         let manager = |fact: &Fact| matches!(fact, Fact::LeaseTaken { component: Component::ControllerManager, .. });
-        let leads = story.first(manager).expect("another leads");
+        let leads = story.first_time(manager).expect("another leads");
         let left = |fact: &Fact| matches!(fact, Fact::EndpointSet { pod: of, endpoint } if *of == pod && *endpoint != Endpoint::Ready);
-        let left = story.first(left).expect("it leaves the endpoints");
-        let created = story.first(|fact| matches!(fact, Fact::PodCreated { .. })).expect("it is replaced");
+        let left = story.first_time(left).expect("it leaves the endpoints");
+        let created = story.first_time(|fact| matches!(fact, Fact::PodCreated { .. })).expect("it is replaced");
         assert!(left > leads && created > leads, "seed {seed}: caches are filled first");
         assert_within(&[left - leads, created - leads], 0.0, 10.0);
         frozen.push(leads);
@@ -255,22 +255,24 @@ fn a_killed_controller_manager_freezes_endpoints_and_replacements_until_another_
 fn loss_windows(minor: u32, churn: bool) -> Vec<f64> {
     let mut noise = "[app.noise]\nreplicas = 8\ncpu = 10\nmemory = 10\n".to_owned();
     for ordinal in (0..8).filter(|_| churn) {
-        noise += &fault("pod-delete", &format!("noise-{ordinal}"), &format!("{}ms", 59_000 + 300 * ordinal), "");
+        noise += &fault_table("pod-delete", &format!("noise-{ordinal}"), &format!("{}ms", 59_000 + 300 * ordinal), "");
     }
     let window = |seed| {
-        let delete = fault("pod-delete", "web-0", &format!("{}ms", 60_000 + seed * 370 % 1000), "");
-        let scenario = read(&cluster(minor, &(noise.clone() + &delete)), &["limits.horizon=\"100s\""], None);
-        let story = Story::of(&scenario, seed);
-        let pod = story.deleted();
-        let exits = story.first(|fact| matches!(fact, Fact::PodExited { pod: of } if *of == pod)).expect("it exits");
-        story.all_follow(pod) - exits
+        let delete = fault_table("pod-delete", "web-0", &format!("{}ms", 60_000 + seed * 370 % 1000), "");
+        let scenario =
+            parse_scenario(&cluster_toml(minor, &(noise.clone() + &delete)), &["limits.horizon=\"100s\""], None);
+        let story = TracedRun::of(&scenario, seed);
+        let pod = story.first_deleted_pod();
+        let exits =
+            story.first_time(|fact| matches!(fact, Fact::PodExited { pod: of } if *of == pod)).expect("it exits");
+        story.rules_updated_at(pod) - exits
     };
     (1..=30).map(window).collect()
 }
 
 /// Source: kubernetes `pkg/proxy` with `pkg/util/async` (`minSyncPeriod` 1 s from 1.20, a burst of two), PR 92836.
 #[test]
-fn a_deleted_pod_without_pre_stop_loses_a_tenth_of_a_second_and_up_to_a_second_where_endpoints_churn() {
+fn endpoint_removal_takes_100_ms_and_up_to_a_second_under_churn() {
     let quiet = loss_windows(20, false);
     assert_within(&quiet, 0.02, 0.5);
     assert!((0.08..0.3).contains(&mean(&quiet)), "{}", mean(&quiet));
@@ -286,19 +288,19 @@ fn a_deleted_pod_without_pre_stop_loses_a_tenth_of_a_second_and_up_to_a_second_w
 /// 5 s) and kubelet lease renewals every 10 s. Detection takes the grace period, minus up to 10 s and plus up to 5 s;
 /// EndpointSlices and kube-proxy rules follow.
 #[test]
-fn a_node_without_power_silences_its_share_of_connections_until_its_grace_is_over() {
-    let off = fault("node-power-off", "workers-1", "60s", "lasting = \"never\"");
+fn powered_off_node_black_holes_its_share_until_it_is_marked_unknown() {
+    let off = fault_table("node-power-off", "workers-1", "60s", "lasting = \"never\"");
     for (minor, least, most) in [(20, 30.0, 46.0), (30, 30.0, 46.0), (32, 40.0, 56.0)] {
-        let scenario = read(&cluster(minor, &off), &[], None);
+        let scenario = parse_scenario(&cluster_toml(minor, &off), &[], None);
         let mut windows = Vec::new();
         for seed in 1..=15 {
-            let story = Story::of(&scenario, seed);
+            let story = TracedRun::of(&scenario, seed);
             let silent = |record: &Record| match record.fact {
-                Fact::PodSilent { pod } if record.at.secs_f64() >= STRIKE => Some(pod),
+                Fact::PodSilent { pod } if record.at.secs_f64() >= FAULT_TIME_S => Some(pod),
                 _ => None,
             };
             let pod = story.trace.records.iter().find_map(silent).expect("its pod falls silent");
-            let window = story.all_follow(pod);
+            let window = story.rules_updated_at(pod);
             let share = story.lost_until(window + 0.01, Loss::BlackHole) as f64 / (window * RPS);
             assert!((0.9..1.3).contains(&(share * PODS)), "1.{minor}, seed {seed}: a share of {share}");
             assert_eq!(story.outcome.requests.by_cause.len(), 1, "all of them time out");
@@ -317,9 +319,9 @@ fn a_node_without_power_silences_its_share_of_connections_until_its_grace_is_ove
 #[test]
 fn a_single_control_plane_node_is_gone_for_minutes_when_it_is_replaced() {
     let overrides = ["cluster.control_plane.replicas=1", "strategy.start=\"1m\"", "limits.horizon=\"2h\""];
-    let scenario = read(&cluster(25, ""), &overrides, None);
+    let scenario = parse_scenario(&cluster_toml(25, ""), &overrides, None);
     for seed in 1..=10 {
-        let story = Story::of(&scenario, seed);
+        let story = TracedRun::of(&scenario, seed);
         assert_eq!(story.outcome.upgrade.result, UpgradeResult::Completed, "seed {seed}");
         let (gone, etcd) = (story.outcome.api.longest_gap_s, story.outcome.etcd.expect("etcd is observable"));
         assert!((90.0..900.0).contains(&gone), "seed {seed}: {gone}");
@@ -330,17 +332,17 @@ fn a_single_control_plane_node_is_gone_for_minutes_when_it_is_replaced() {
 /// Source: kubernetes `pkg/registry/core/pod/storage/eviction.go` (429 while the PDB allows no disruption); kops 1.15
 /// `pkg/instancegroups` (no deadline) and current kops (`--drain-timeout` 15 min).
 #[test]
-fn a_budget_of_its_only_replica_never_lets_the_drain_end() {
+fn pdb_that_requires_the_only_replica_blocks_the_drain() {
     let overrides =
         ["app.web.replicas=1", "app.web.pdb.min_available=1", "strategy.start=\"1m\"", "limits.horizon=\"4h\""];
     for seed in 1..=3 {
-        let stalled = Story::of(&read(&cluster(25, ""), &overrides, None), seed).outcome;
+        let stalled = TracedRun::of(&parse_scenario(&cluster_toml(25, ""), &overrides, None), seed).outcome;
         assert_eq!(stalled.upgrade.result, UpgradeResult::Stalled, "seed {seed}");
         assert!(
             stalled.upgrade.blocker.is_some_and(|blocker| blocker.contains("PodDisruptionBudget web")),
             "seed {seed}"
         );
-        let failed = Story::of(&read(&cluster(25, ""), &overrides, Some("kops")), seed).outcome;
+        let failed = TracedRun::of(&parse_scenario(&cluster_toml(25, ""), &overrides, Some("kops")), seed).outcome;
         assert_eq!(failed.upgrade.result, UpgradeResult::Failed, "seed {seed}");
         let drains = failed.upgrade.steps.iter().filter(|step| step.phase == "draining");
         let longest = drains.filter_map(|step| Some(step.end_s? - step.start_s)).fold(0.0, f64::max);
@@ -350,17 +352,17 @@ fn a_budget_of_its_only_replica_never_lets_the_drain_end() {
 }
 
 /// Overrides for enough client nodes that some kube-proxy is connected to the failing control-plane node.
-const MANY: [&str; 2] = ["node_pool.clients.count=9", "limits.horizon=\"30m\""];
+const MANY_CLIENT_NODES: [&str; 2] = ["node_pool.clients.count=9", "limits.horizon=\"30m\""];
 
 /// For each seed, when the last kube-proxy removed a pod that was deleted one minute after the control-plane fault
 /// `master`.
-fn last_proxy(minor: u32, master: &str) -> Vec<f64> {
-    let delete = fault("pod-delete", "web-0", "2m", "");
-    let scenario = read(&cluster(minor, &(master.to_owned() + &delete)), &MANY, None);
+fn last_proxy_update_times(minor: u32, master: &str) -> Vec<f64> {
+    let delete = fault_table("pod-delete", "web-0", "2m", "");
+    let scenario = parse_scenario(&cluster_toml(minor, &(master.to_owned() + &delete)), &MANY_CLIENT_NODES, None);
     (1..=10)
         .map(|seed| {
-            let story = Story::of(&scenario, seed);
-            story.all_follow(story.deleted())
+            let story = TracedRun::of(&scenario, seed);
+            story.rules_updated_at(story.first_deleted_pod())
         })
         .collect()
 }
@@ -368,32 +370,32 @@ fn last_proxy(minor: u32, master: &str) -> Vec<f64> {
 /// Source: apimachinery `pkg/util/net/http.go` (since 1.20, kubernetes PR 95981: an HTTP/2 ping after 30 s, with a 15 s
 /// timeout). Before that, Linux closes the connection after `tcp_retries2` = 15 retransmissions, or 924.6 s.
 #[test]
-fn proxies_of_a_silent_master_go_stale_for_a_quarter_of_an_hour_before_1_20_and_for_a_minute_since() {
-    let silent = fault("node-power-off", "master-1", "60s", "lasting = \"never\"");
-    let old = last_proxy(14, &silent);
+fn dead_api_server_leaves_kube_proxy_stale_for_15_minutes_before_1_20() {
+    let silent = fault_table("node-power-off", "master-1", "60s", "lasting = \"never\"");
+    let old = last_proxy_update_times(14, &silent);
     let (stale, lucky): (Vec<f64>, Vec<f64>) = old.iter().partition(|at| **at > 90.0);
     assert!(stale.len() >= 7, "of nine proxies one at least is connected to one of three masters: {old:?}");
     assert_within(&stale, 924.6, 930.0);
     assert!(lucky.iter().all(|at| *at < 62.0), "{old:?}");
     // HTTP/2 pings detect the dead API server after 45 s, before the pod is deleted at 60 s.
-    let new = last_proxy(20, &silent);
+    let new = last_proxy_update_times(20, &silent);
     assert_within(&new, 45.0, 62.0);
 }
 
 /// Source: kubernetes `staging/src/k8s.io/apiserver`: the kernel closes the connections of a process that exits, and
 /// client-go `tools/cache/reflector.go` reconnects immediately.
 #[test]
-fn clients_of_an_api_server_that_closes_its_connections_are_elsewhere_within_seconds() {
-    let crash = fault("api-server-crash", "master-1", "60s", "lasting = \"never\"");
-    let delete = fault("pod-delete", "web-0", "75s", "");
+fn clients_of_a_crashed_api_server_reconnect_within_seconds() {
+    let crash = fault_table("api-server-crash", "master-1", "60s", "lasting = \"never\"");
+    let delete = fault_table("pod-delete", "web-0", "75s", "");
     for minor in [14, 20, 25] {
-        let scenario = read(&cluster(minor, &(crash.clone() + &delete)), &MANY, None);
+        let scenario = parse_scenario(&cluster_toml(minor, &(crash.clone() + &delete)), &MANY_CLIENT_NODES, None);
         for seed in 1..=10 {
-            let story = Story::of(&scenario, seed);
-            let follow = story.all_follow(story.deleted());
+            let story = TracedRun::of(&scenario, seed);
+            let follow = story.rules_updated_at(story.first_deleted_pod());
             assert!((15.0..25.0).contains(&follow), "1.{minor}, seed {seed}: {follow}");
             // Control-plane nodes are not checked, because their kubelets use only the local API server.
-            let unknown = [story.unknown("workers-"), story.unknown("clients-")].concat();
+            let unknown = [story.unknown_periods("workers-"), story.unknown_periods("clients-")].concat();
             assert!(unknown.is_empty(), "1.{minor}, seed {seed}: {unknown:?}");
         }
     }
@@ -402,10 +404,10 @@ fn clients_of_an_api_server_that_closes_its_connections_are_elsewhere_within_sec
 /// How many workers became Unknown, over ten seeds, after a control-plane node lost power, and when the last one
 /// recovered.
 fn unknown_workers(minor: u32) -> (usize, f64) {
-    let silent = fault("node-power-off", "master-1", "60s", "lasting = \"never\"");
+    let silent = fault_table("node-power-off", "master-1", "60s", "lasting = \"never\"");
     let overrides = ["node_pool.workers.count=20", "limits.horizon=\"10m\""];
-    let scenario = read(&cluster(minor, &silent), &overrides, None);
-    let all: Vec<_> = (1..=10).flat_map(|seed| Story::of(&scenario, seed).unknown("workers-")).collect();
+    let scenario = parse_scenario(&cluster_toml(minor, &silent), &overrides, None);
+    let all: Vec<_> = (1..=10).flat_map(|seed| TracedRun::of(&scenario, seed).unknown_periods("workers-")).collect();
     (all.len(), all.iter().map(|(_, _, until)| *until).fold(0.0, f64::max))
 }
 
@@ -413,7 +415,7 @@ fn unknown_workers(minor: u32) -> (usize, f64) {
 /// 108107 (1.24: it relies on HTTP/2 pings instead, 45 s), PR 126287 (1.32: the node monitor grace period grew from 40
 /// s to 50 s, longer than the pings take).
 #[test]
-fn kubelets_of_a_silent_master_come_back_in_time_unless_their_version_waits_for_pings_longer_than_the_grace() {
+fn dead_api_server_makes_nodes_unknown_if_pings_outlast_the_grace_period() {
     let (old, old_until) = unknown_workers(14);
     let (pings, pings_until) = unknown_workers(25);
     let (grace, grace_until) = unknown_workers(32);
@@ -428,12 +430,12 @@ fn kubelets_of_a_silent_master_come_back_in_time_unless_their_version_waits_for_
 
 /// Once a powered-off worker is back, it becomes Ready again, and no other worker is affected.
 #[test]
-fn what_is_repaired_leaves_all_nodes_ready() {
-    let off = fault("node-power-off", "workers-2", "60s", "lasting = \"2m\"");
-    let scenario = read(&cluster(25, &off), &["limits.horizon=\"20m\""], None);
+fn powered_off_node_becomes_ready_again_after_recovery() {
+    let off = fault_table("node-power-off", "workers-2", "60s", "lasting = \"2m\"");
+    let scenario = parse_scenario(&cluster_toml(25, &off), &["limits.horizon=\"20m\""], None);
     for seed in 1..=10 {
-        let story = Story::of(&scenario, seed);
-        let dark = story.unknown("workers-");
+        let story = TracedRun::of(&scenario, seed);
+        let dark = story.unknown_periods("workers-");
         assert_eq!(dark.len(), 1, "seed {seed}: {dark:?}");
         assert!(dark[0].2 > 120.0 && dark[0].2 < Span::mins(10).as_secs_f64(), "seed {seed}: {dark:?}");
     }

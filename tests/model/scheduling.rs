@@ -92,7 +92,7 @@ fn workloads_with_the_same_host_port_cannot_share_a_node() {
 }
 
 #[test]
-fn too_few_domains_limit_each_domain_to_the_skew() {
+fn unmet_min_domains_limits_each_domain_to_max_skew() {
     let spread =
         |domains: u32| format!("topology_spread = [{{ apps = ['web'], topology = 'rack', min_domains = {domains} }}]");
     assert_eq!(outcome(&web(4, &spread(3))).existing_problems, ["2 of 4 pods of workload web are Pending"]);

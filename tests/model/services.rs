@@ -7,7 +7,7 @@ use rollproof::sim::outcome::Verdict;
 use crate::common::run;
 
 /// 120 Services whose nodes are all drained together, so updating every Service once takes 6 s.
-fn services(pre_stop: &str) -> Scenario {
+fn many_services(pre_stop: &str) -> Scenario {
     let app = |number| {
         format!(
             "[app.app-{number}]\nreplicas = 10\nreadiness.period = \"2s\"\npre_stop = \"{pre_stop}\"\n\
@@ -27,10 +27,10 @@ fn services(pre_stop: &str) -> Scenario {
 /// A queued Service is written with its latest state when a worker takes it. Queueing the writes themselves would take
 /// a second round.
 #[test]
-fn a_pre_stop_must_outlast_one_round_of_all_services_and_not_two() {
+fn prestop_must_outlast_one_round_of_endpoint_updates_but_not_two() {
     for seed in 1..=2 {
-        assert!(run(&services("4s"), seed).requests.lost > 0, "seed {seed}");
-        let outcome = run(&services("9s"), seed);
+        assert!(run(&many_services("4s"), seed).requests.lost > 0, "seed {seed}");
+        let outcome = run(&many_services("9s"), seed);
         assert_eq!(outcome.verdict, Verdict::Holds, "seed {seed}: {:?}", outcome.reasons);
     }
 }

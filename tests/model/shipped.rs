@@ -22,12 +22,12 @@ fn outcomes(name: &str, overrides: &[&str]) -> Vec<Outcome> {
 }
 
 /// The invariants that a run violated.
-fn broken(outcome: &Outcome) -> BTreeSet<&str> {
+fn violated_invariants(outcome: &Outcome) -> BTreeSet<&str> {
     outcome.reasons.iter().map(|reason| reason.law.as_str()).collect()
 }
 
 /// All causes of request loss in these runs.
-fn causes(outcomes: &[Outcome]) -> BTreeSet<&str> {
+fn loss_causes(outcomes: &[Outcome]) -> BTreeSet<&str> {
     outcomes.iter().flat_map(|outcome| outcome.requests.by_cause.keys().map(String::as_str)).collect()
 }
 
@@ -53,13 +53,13 @@ fn each_shipped_scenario_is_tested_here() {
 }
 
 /// Collects the names of the scenarios under a folder, in the form that `load` takes.
-fn all_below(folder: &std::path::Path, prefix: &str, names: &mut BTreeSet<String>) {
+fn collect_scenario_names(folder: &std::path::Path, prefix: &str, names: &mut BTreeSet<String>) {
     for entry in std::fs::read_dir(folder).expect("it is there") {
         let entry = entry.expect("it can be read").path();
         let name = entry.file_stem().and_then(|stem| stem.to_str()).expect("a name").to_owned();
         match entry.is_dir() {
             true if name == "perf" || name == "public" => {}
-            true => all_below(&entry, &format!("{prefix}{name}/"), names),
+            true => collect_scenario_names(&entry, &format!("{prefix}{name}/"), names),
             false if entry.extension().is_some_and(|extension| extension == "yaml") => {}
             false => drop(names.insert(format!("{prefix}{name}"))),
         }
@@ -70,7 +70,7 @@ fn all_below(folder: &std::path::Path, prefix: &str, names: &mut BTreeSet<String
 #[test]
 fn an_upgrade_that_does_not_complete_names_what_it_waits_for() {
     let mut names = BTreeSet::new();
-    all_below(path("x").parent().expect("a folder"), "", &mut names);
+    collect_scenario_names(path("x").parent().expect("a folder"), "", &mut names);
     let mut blocked = 0;
     for name in names {
         let outcome = run(&load(&name, &[]), 1);
@@ -98,14 +98,14 @@ fn an_upgrade_that_does_not_complete_names_what_it_waits_for() {
 }
 
 #[test]
-fn a_plan_of_ones_own_loses_nothing() {
+fn custom_upgrade_plan_loses_no_requests() {
     let outcomes = outcomes("own-plan", &[]);
     assert_completed(&outcomes);
     assert!(outcomes.iter().all(|outcome| outcome.verdict == Verdict::Holds && outcome.requests.lost == 0));
 }
 
 #[test]
-fn the_book_loses_nothing_and_keeps_two_members() {
+fn reference_upgrade_loses_no_requests_and_keeps_two_etcd_members() {
     for outcome in outcomes("book-ch18", &[]) {
         assert_eq!((outcome.verdict, outcome.requests.lost), (Verdict::Holds, 0), "seed {}", outcome.seed);
         assert_eq!(outcome.requests.exposed_s, 0.0, "seed {}", outcome.seed);
@@ -126,14 +126,14 @@ fn clients_behind_a_classic_elb_lose_next_to_nothing() {
 }
 
 #[test]
-fn clients_outside_lose_requests_to_nodes_that_their_balancer_still_uses() {
+fn external_clients_lose_requests_to_terminated_nodes_behind_an_nlb() {
     let found = outcomes("book-ch18-external", &["app.web.load_balancer=\"nlb\""]);
     assert_completed(&found);
     let exposed = found.iter().filter(|outcome| outcome.requests.exposed_s > 1.0).count();
     assert!(exposed * 10 >= found.len() * 8, "{exposed} rolls are exposed; few are lucky with every node sync");
     let lost: u64 = found.iter().map(|outcome| outcome.requests.by_client["web/new"].lost).sum();
     assert!(lost > 100 * found.len() as u64, "{lost} new connections lost");
-    assert_eq!(causes(&found), BTreeSet::from(["black-hole"]), "a machine that is gone is silent");
+    assert_eq!(loss_causes(&found), BTreeSet::from(["black-hole"]), "a machine that is gone is silent");
 }
 
 #[test]
@@ -155,23 +155,23 @@ fn a_delay_that_outlasts_node_sync_and_deregistration_saves_new_connections_from
 }
 
 #[test]
-fn the_chapters_own_deployment_cuts_connections_at_sigkill() {
+fn book_manifest_deployment_resets_connections_at_sigkill() {
     let found = outcomes("book-ch18-manifest", &[]);
     assert_completed(&found);
     for outcome in &found {
-        assert!(broken(outcome).contains("no-exposure"), "seed {}", outcome.seed);
+        assert!(violated_invariants(outcome).contains("no-exposure"), "seed {}", outcome.seed);
         assert!(outcome.pods.min_ready["sleep"] <= 2, "nothing keeps two from leaving at once, seed {}", outcome.seed);
         let drains = outcome.upgrade.steps.iter().filter(|step| step.phase == "draining");
         let longest = drains.filter_map(|step| Some(step.end_s? - step.start_s)).fold(0.0, f64::max);
         assert!(longest >= 30.0, "the whole grace, seed {}: {longest}", outcome.seed);
     }
     // If all four pods are on one node, its drain leaves the Service without endpoints until replacements are Ready.
-    let causes = causes(&found);
+    let causes = loss_causes(&found);
     assert!(causes.contains("reset") && causes.is_subset(&BTreeSet::from(["reset", "no-endpoint"])), "{causes:?}");
 }
 
 #[test]
-fn all_replicas_on_one_node_are_out_together() {
+fn replicas_on_one_node_go_down_together() {
     for outcome in outcomes("all-on-one-node", &[]) {
         assert_eq!(outcome.pods.min_ready["web"], 0, "seed {}", outcome.seed);
         assert!(outcome.requests.by_cause.contains_key("no-endpoint"), "seed {}", outcome.seed);
@@ -180,7 +180,7 @@ fn all_replicas_on_one_node_are_out_together() {
 }
 
 #[test]
-fn five_masters_keep_one_to_spare_and_lose_nothing() {
+fn five_control_plane_nodes_keep_etcd_tolerance_and_lose_no_requests() {
     for outcome in outcomes("five-masters", &[]) {
         assert_eq!((outcome.verdict, outcome.requests.lost), (Verdict::Holds, 0), "seed {}", outcome.seed);
         assert!(outcome.etcd.is_some_and(|etcd| etcd.min_margin == 1 && etcd.min_members == 4));
@@ -189,7 +189,7 @@ fn five_masters_keep_one_to_spare_and_lose_nothing() {
 
 /// Only about one run in 100,000 loses quorum. `tests/command/rare.rs` tests how that is estimated.
 #[test]
-fn members_that_crash_now_and_then_cost_nothing_in_any_usual_run() {
+fn rare_etcd_crashes_do_no_harm_in_typical_runs() {
     for outcome in outcomes("rare-quorum", &[]) {
         assert_eq!((outcome.verdict, outcome.requests.lost), (Verdict::Holds, 0), "seed {}", outcome.seed);
         assert!(outcome.etcd.is_some_and(|etcd| etcd.min_margin >= 0 && etcd.quorum_breaks == 0));
@@ -197,7 +197,7 @@ fn members_that_crash_now_and_then_cost_nothing_in_any_usual_run() {
 }
 
 #[test]
-fn the_measured_cluster_loses_next_to_nothing_and_its_api_seconds() {
+fn measured_cluster_loses_few_requests_and_degrades_the_api_briefly() {
     let found = outcomes("measured-cluster", &[]);
     assert_completed(&found);
     for outcome in &found {
@@ -211,20 +211,20 @@ fn without_pre_stop_requests_are_lost_in_three_ways() {
     let found = outcomes("no-prestop", &[]);
     assert_completed(&found);
     assert!(found.iter().all(|outcome| outcome.requests.lost > 0 && outcome.verdict == Verdict::Refuted));
-    assert_eq!(causes(&found), BTreeSet::from(["black-hole", "refused", "reset"]));
+    assert_eq!(loss_causes(&found), BTreeSet::from(["black-hole", "refused", "reset"]));
 }
 
 #[test]
-fn the_api_of_a_single_master_is_gone_for_minutes_while_the_app_serves_on() {
+fn single_control_plane_node_has_an_api_outage_but_no_request_loss() {
     for outcome in outcomes("single-master", &[]) {
         assert!(outcome.api.longest_gap_s > 90.0, "seed {}: {:?}", outcome.seed, outcome.api);
-        assert_eq!(broken(&outcome), BTreeSet::from(["etcd-quorum"]), "seed {}", outcome.seed);
+        assert_eq!(violated_invariants(&outcome), BTreeSet::from(["etcd-quorum"]), "seed {}", outcome.seed);
         assert_eq!(outcome.requests.lost, 0, "seed {}", outcome.seed);
     }
 }
 
 #[test]
-fn a_single_replica_is_out_until_its_successor_is_ready_despite_its_hook() {
+fn single_replica_has_an_outage_despite_its_prestop_hook() {
     for outcome in outcomes("single-replica", &[]) {
         assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "seed {}", outcome.seed);
         assert_eq!(outcome.pods.min_ready["web"], 0, "seed {}", outcome.seed);
@@ -235,11 +235,11 @@ fn a_single_replica_is_out_until_its_successor_is_ready_despite_its_hook() {
 }
 
 #[test]
-fn a_budget_without_room_stalls_the_plan_and_loses_nothing() {
+fn blocking_pdb_stalls_the_upgrade_without_request_loss() {
     for outcome in outcomes("stuck-pdb", &[]) {
         assert_eq!(outcome.upgrade.result, UpgradeResult::Stalled, "seed {}", outcome.seed);
         assert!(outcome.upgrade.blocker.as_ref().is_some_and(|blocker| blocker.contains("PodDisruptionBudget web")));
-        assert_eq!((broken(&outcome), outcome.requests.lost), (BTreeSet::from(["completion"]), 0));
+        assert_eq!((violated_invariants(&outcome), outcome.requests.lost), (BTreeSet::from(["completion"]), 0));
     }
     let texts = &[];
     let newer = rollproof::scenario::load(&path("stuck-pdb"), texts, Some("kops")).expect("it loads");
@@ -248,19 +248,19 @@ fn a_budget_without_room_stalls_the_plan_and_loses_nothing() {
 }
 
 #[test]
-fn an_ingress_tier_needs_a_hook_of_its_own() {
+fn ingress_controller_needs_its_own_prestop_hook() {
     let careful = outcomes("ingress-drained", &[]);
     assert_completed(&careful);
-    assert!(careful.iter().all(|outcome| outcome.requests.lost == 0), "{:?}", causes(&careful));
+    assert!(careful.iter().all(|outcome| outcome.requests.lost == 0), "{:?}", loss_causes(&careful));
     let abrupt = outcomes("ingress-drained", &["app.ingress.pre_stop=\"0s\"", "app.ingress.on_sigterm=\"exit\""]);
     assert_completed(&abrupt);
     assert!(abrupt.iter().all(|outcome| outcome.requests.lost > 0));
-    assert!(causes(&abrupt).contains("refused"));
+    assert!(loss_causes(&abrupt).contains("refused"));
     // If the backend exits abruptly instead, the ingress retries refused connections, but its stale endpoints still
     // black-hole requests.
     let behind = outcomes("ingress-drained", &["app.web.pre_stop=\"0s\"", "app.web.on_sigterm=\"exit\""]);
-    assert!(!causes(&behind).contains("refused"), "{:?}", causes(&behind));
-    assert!(causes(&behind).contains("black-hole"), "{:?}", causes(&behind));
+    assert!(!loss_causes(&behind).contains("refused"), "{:?}", loss_causes(&behind));
+    assert!(loss_causes(&behind).contains("black-hole"), "{:?}", loss_causes(&behind));
 }
 
 #[test]
@@ -274,17 +274,17 @@ fn a_webhook_whose_backend_was_lost_stops_the_roll_unless_its_own_pods_are_exemp
 }
 
 #[test]
-fn a_webhook_that_is_asked_about_leases_loses_all_nodes_while_its_only_pod_is_away() {
+fn webhook_on_leases_makes_nodes_unknown_while_its_only_pod_is_down() {
     let alone = outcomes("webhook-leases", &[]);
     assert_completed(&alone);
     let lost: Vec<u64> = alone.iter().map(|outcome| outcome.requests.lost).collect();
     assert!(lost.iter().filter(|lost| **lost > 0).count() >= 3 && lost.contains(&0), "{lost:?}");
-    assert!(causes(&alone).contains("no-endpoint"), "{:?}", causes(&alone));
+    assert!(loss_causes(&alone).contains("no-endpoint"), "{:?}", loss_causes(&alone));
     let two = ["app.policy.replicas=2", "app.policy.pool=\"workers\""];
     for harmless in [&two[..], &["webhook[0].failure_policy=\"Ignore\""]] {
         let outcomes = outcomes("webhook-leases", harmless);
         assert_completed(&outcomes);
-        assert!(outcomes.iter().all(|outcome| outcome.requests.lost == 0), "{:?}", causes(&outcomes));
+        assert!(outcomes.iter().all(|outcome| outcome.requests.lost == 0), "{:?}", loss_causes(&outcomes));
     }
     // If node status updates are rejected too, no node can be marked as lost, and the new node cannot become Ready.
     for outcome in outcomes("webhook-leases", &["webhook[0].rules=[\"UPDATE leases\", \"UPDATE nodes/status\"]"]) {
@@ -305,13 +305,13 @@ fn a_webhook_that_is_asked_about_leases_loses_all_nodes_while_its_only_pod_is_aw
 }
 
 #[test]
-fn an_analysis_bounds_what_a_bad_version_costs() {
+fn canary_analysis_limits_the_errors_of_a_bad_version() {
     let stopped = outcomes("canary-abort", &[]);
     for outcome in &stopped {
         assert_eq!(outcome.verdict, Verdict::Holds, "seed {}: {:?}", outcome.seed, outcome.reasons);
         assert!((900..1_500).contains(&outcome.requests.lost), "seed {}: {}", outcome.seed, outcome.requests.lost);
     }
-    assert_eq!(causes(&stopped), BTreeSet::from(["server-error"]));
+    assert_eq!(loss_causes(&stopped), BTreeSet::from(["server-error"]));
     for outcome in outcomes("canary-abort", &["rollout=[]", "app.web.restart_at=\"2m\""]) {
         assert_eq!(outcome.verdict, Verdict::Refuted, "seed {}", outcome.seed);
         assert!(outcome.requests.lost > 50_000, "seed {}: {}", outcome.seed, outcome.requests.lost);
@@ -338,7 +338,7 @@ fn a_surge_without_quota_waits_or_fails_by_tool_and_drains_nothing() {
 }
 
 #[test]
-fn a_master_whose_zone_has_no_machine_leaves_etcd_without_a_margin() {
+fn control_plane_zone_without_capacity_leaves_no_etcd_tolerance() {
     for outcome in outcomes("master-capacity", &[]) {
         assert_eq!((outcome.upgrade.result, outcome.requests.lost), (UpgradeResult::Failed, 0));
         let etcd = outcome.etcd.expect("kops shows its etcd");
@@ -353,7 +353,7 @@ fn a_master_whose_zone_has_no_machine_leaves_etcd_without_a_margin() {
 }
 
 #[test]
-fn an_autoscaler_takes_fresh_nodes_of_a_roll_away_in_some_runs_and_nothing_is_lost() {
+fn cluster_autoscaler_sometimes_removes_new_nodes_without_request_loss() {
     let (alone, fought) = (outcomes("autoscaler-fights-roll", &["actor=[]"]), outcomes("autoscaler-fights-roll", &[]));
     assert_completed(&alone);
     assert_completed(&fought);
@@ -372,14 +372,14 @@ fn an_autoscaler_takes_fresh_nodes_of_a_roll_away_in_some_runs_and_nothing_is_lo
 }
 
 #[test]
-fn an_app_whose_metrics_are_drained_grows_only_when_they_are_back() {
+fn draining_the_metrics_server_delays_hpa_scale_up() {
     let (frozen, free) = (outcomes("hpa-frozen", &[]), outcomes("hpa-frozen", &["app.web.hpa.metrics=\"always\""]));
     assert_completed(&frozen);
     assert_completed(&free);
     let lost = |found: &[Outcome]| found.iter().filter(|outcome| outcome.requests.lost > 0).count();
     assert!(lost(&frozen) >= 5, "most rolls drain the metrics while load rises: {}", lost(&frozen));
     assert_eq!(lost(&free), 0);
-    assert_eq!(causes(&frozen), BTreeSet::from(["overload"]));
+    assert_eq!(loss_causes(&frozen), BTreeSet::from(["overload"]));
 }
 
 #[test]
@@ -395,7 +395,7 @@ fn cluster_api_with_a_surge_keeps_three_voters_and_loses_nothing() {
 #[test]
 fn one_failure_without_a_surge_costs_the_quorum_and_with_one_it_does_not() {
     for outcome in outcomes("kcp-scale-in", &[]) {
-        assert!(broken(&outcome).contains("etcd-quorum"), "seed {}: {:?}", outcome.seed, outcome.reasons);
+        assert!(violated_invariants(&outcome).contains("etcd-quorum"), "seed {}: {:?}", outcome.seed, outcome.reasons);
     }
     for outcome in outcomes("kcp-scale-in", &["strategy.control_plane_max_surge=1"]) {
         assert!(outcome.etcd.is_some_and(|etcd| etcd.quorum_breaks == 0), "seed {}", outcome.seed);
@@ -403,14 +403,14 @@ fn one_failure_without_a_surge_costs_the_quorum_and_with_one_it_does_not() {
 }
 
 #[test]
-fn a_walk_over_three_minors_loses_nothing() {
+fn upgrade_across_three_minor_versions_loses_no_requests() {
     let found = outcomes("hops", &[]);
     assert_completed(&found);
     assert!(found.iter().all(|outcome| outcome.verdict == Verdict::Holds && outcome.skew_violations == 0));
 }
 
 #[test]
-fn a_backup_saves_the_cluster_and_not_what_was_written_since() {
+fn etcd_restore_recovers_the_cluster_but_loses_later_writes() {
     let found = outcomes("restore", &[]);
     assert_completed(&found);
     for outcome in found {
@@ -418,7 +418,7 @@ fn a_backup_saves_the_cluster_and_not_what_was_written_since() {
         assert!(restore.lost_writes > 0 && restore.snapshot_age_s > 600.0, "seed {}: {restore:?}", outcome.seed);
         assert!(restore.nodes_gone >= 1, "seed {}: the first new master is younger than the snapshot", outcome.seed);
         assert!(outcome.api.longest_gap_s >= 720.0, "seed {}: {:?}", outcome.seed, outcome.api);
-        assert!(broken(&outcome).contains("etcd-quorum"), "seed {}", outcome.seed);
+        assert!(violated_invariants(&outcome).contains("etcd-quorum"), "seed {}", outcome.seed);
     }
 }
 
@@ -433,7 +433,7 @@ fn recreate_loses_every_request_of_the_gap_and_a_rolling_update_none() {
     }
     let bad = "app.web.rollout.image=\"never-ready\"";
     for outcome in outcomes("recreate", &[bad]) {
-        assert!(broken(&outcome).contains("rollout-progress") && outcome.requests.exposed_s > 600.0);
+        assert!(violated_invariants(&outcome).contains("rollout-progress") && outcome.requests.exposed_s > 600.0);
     }
     for outcome in outcomes("recreate", &[bad, "app.web.rollout.type=\"RollingUpdate\""]) {
         assert_eq!((outcome.pods.min_ready["web"], outcome.requests.lost), (3, 0), "seed {}", outcome.seed);
@@ -441,7 +441,7 @@ fn recreate_loses_every_request_of_the_gap_and_a_rolling_update_none() {
 }
 
 #[test]
-fn an_ingress_daemon_set_dies_with_its_nodes_under_its_users() {
+fn ingress_daemon_set_loses_requests_when_its_nodes_are_terminated() {
     let found = outcomes("ingress-daemonset", &[]);
     assert_completed(&found);
     for outcome in &found {
@@ -453,7 +453,7 @@ fn an_ingress_daemon_set_dies_with_its_nodes_under_its_users() {
 }
 
 #[test]
-fn pods_whose_disks_stay_in_their_zone_wait_there_one_at_a_time() {
+fn pods_with_zonal_volumes_are_unavailable_one_at_a_time() {
     let found = outcomes("stateful-zones", &[]);
     assert_completed(&found);
     for outcome in &found {
@@ -467,5 +467,7 @@ fn the_fault_tolerant_scenario_always_has_a_spare_pod_and_a_spare_etcd_member() 
         assert_eq!((outcome.verdict, outcome.pods.min_ready["web"]), (Verdict::Holds, 2));
     }
     let stop = "fault=[{kind='etcd-member-stop',target='master-5',at='10s',lasting='10m'}]";
-    assert!(outcomes("fault-tolerant", &[stop]).iter().all(|outcome| !broken(outcome).contains("etcd-quorum")));
+    assert!(
+        outcomes("fault-tolerant", &[stop]).iter().all(|outcome| !violated_invariants(outcome).contains("etcd-quorum"))
+    );
 }

@@ -19,7 +19,7 @@ const SCENARIOS: &[(&str, bool)] = &[
 
 #[test]
 #[ignore = "takes minutes: .ci/soak sweeps"]
-fn no_seed_breaks_an_invariant_or_refutes_a_plan_that_holds() {
+fn no_seed_fails_a_self_check_or_refutes_a_safe_scenario() {
     let seeds: u64 = std::env::var("SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(1_000);
     for (name, holds) in SCENARIOS {
         let scenario = load(name, &[]);

@@ -32,7 +32,7 @@ rps = 20
 "#;
 
 /// A single replica whose PodDisruptionBudget blocks its eviction.
-const KEPT: &str = r#"
+const UNEVICTABLE_POD: &str = r#"
 [app.kept]
 replicas = 1
 pre_stop = "50s"
@@ -52,12 +52,12 @@ fn scenario(parts: &[&str], overrides: &[&str]) -> Scenario {
 }
 
 /// Runs this strategy on one pool of `workers` nodes. `more` is further TOML.
-fn under(strategy: &str, workers: u32, more: &str, overrides: &[&str]) -> Outcome {
+fn run_strategy(strategy: &str, workers: u32, more: &str, overrides: &[&str]) -> Outcome {
     let strategy = format!("[strategy]\nname = \"{strategy}\"\n");
     run(&scenario(&[&pool("workers", workers), more, &strategy], overrides), 1)
 }
 
-fn laws(outcome: &Outcome) -> Vec<&str> {
+fn violated_invariants(outcome: &Outcome) -> Vec<&str> {
     outcome.reasons.iter().map(|reason| reason.law.as_str()).collect()
 }
 
@@ -65,13 +65,13 @@ fn steps<'o>(outcome: &'o Outcome, phase: &'o str) -> impl Iterator<Item = &'o S
     outcome.upgrade.steps.iter().filter(move |step| step.phase == phase)
 }
 
-fn begins(outcome: &Outcome, unit: &str, phase: &str) -> f64 {
+fn phase_start(outcome: &Outcome, unit: &str, phase: &str) -> f64 {
     let step = steps(outcome, phase).find(|step| step.unit == unit);
     step.unwrap_or_else(|| panic!("{unit} has no {phase}: {:?}", outcome.upgrade)).start_s
 }
 
 /// The largest number of nodes or node groups that were in this phase at the same time.
-fn together(outcome: &Outcome, phase: &str) -> usize {
+fn max_concurrent(outcome: &Outcome, phase: &str) -> usize {
     let end = |step: &Step| step.end_s.unwrap_or(f64::MAX);
     let at = |moment: f64| steps(outcome, phase).filter(|step| step.start_s <= moment && moment < end(step)).count();
     steps(outcome, phase).map(|step| at(step.start_s)).max().unwrap_or(0)
@@ -88,18 +88,18 @@ lasting = "1h"
 /// Source: siderolabs/talos `internal/app/lifecycle/lifecycle.go`, `Upgrade`, does not check etcd. The check is in
 /// `internal/app/machined/internal/server/v1alpha1/v1alpha1_server.go`, `Upgrade`, the call that was used up to 1.12.
 #[test]
-fn talosctl_reboots_a_master_though_another_member_of_etcd_is_down_and_up_to_1_12_it_refused() {
-    let now = under("talos-os", 3, ETCD_DOWN, &[]);
-    assert!(laws(&now).contains(&"etcd-quorum"), "{:?}", now.reasons);
-    let before = under("talos-os-1.12", 3, ETCD_DOWN, &[]);
+fn talosctl_checks_etcd_health_before_a_reboot_only_up_to_1_12() {
+    let now = run_strategy("talos-os", 3, ETCD_DOWN, &[]);
+    assert!(violated_invariants(&now).contains(&"etcd-quorum"), "{:?}", now.reasons);
+    let before = run_strategy("talos-os-1.12", 3, ETCD_DOWN, &[]);
     assert_eq!(before.upgrade.result, UpgradeResult::Failed);
     assert_eq!(before.etcd.map(|etcd| etcd.quorum_breaks), Some(0));
 }
 
 /// Source: gardener/machine-controller-manager `pkg/util/provider/drain/drain.go`, `deletePod`: gracePeriodSeconds 0.
 #[test]
-fn gardener_deletes_a_pod_that_its_budget_kept_for_two_hours_and_waits_for_no_hook() {
-    let outcome = under("gardener-mcm", 3, KEPT, &[]);
+fn gardener_force_deletes_a_pdb_blocked_pod_after_two_hours() {
+    let outcome = run_strategy("gardener-mcm", 3, UNEVICTABLE_POD, &[]);
     assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{:?}", outcome.upgrade.blocker);
     let longest = steps(&outcome, "draining").filter_map(|step| step.end_s.map(|end| end - step.start_s));
     let longest = longest.fold(0.0, f64::max);
@@ -114,7 +114,7 @@ fn gardener_replaces_nodes_of_all_pools_at_once_and_none_for_a_patch_version() {
     let parts = [&pool("a", 2), &pool("b", 2), strategy].map(str::to_owned);
     let parts: Vec<&str> = parts.iter().map(String::as_str).collect();
     let minor = run(&scenario(&parts, &[]), 1);
-    assert_eq!((minor.upgrade.result, together(&minor, "surge-wait")), (UpgradeResult::Completed, 2));
+    assert_eq!((minor.upgrade.result, max_concurrent(&minor, "surge-wait")), (UpgradeResult::Completed, 2));
     let patch = run(&scenario(&parts, &["cluster.version.to=\"1.34.5\""]), 1);
     assert_eq!((patch.upgrade.result, patch.pods.moves), (UpgradeResult::Completed, 0));
     assert_eq!(steps(&patch, "draining").count(), 0);
@@ -124,7 +124,7 @@ fn gardener_replaces_nodes_of_all_pools_at_once_and_none_for_a_patch_version() {
 /// `Status.Applying` is empty.
 #[test]
 fn a_plan_of_the_system_upgrade_controller_runs_on_when_its_window_closes() {
-    let outcome = under("system-upgrade-controller", 6, "", &["strategy.window_duration=\"2m\""]);
+    let outcome = run_strategy("system-upgrade-controller", 6, "", &["strategy.window_duration=\"2m\""]);
     assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{:?}", outcome.upgrade.blocker);
     assert!(outcome.upgrade.seconds > 240.0 && outcome.upgrade.seconds < 3600.0, "{}", outcome.upgrade.seconds);
 }
@@ -133,54 +133,54 @@ fn a_plan_of_the_system_upgrade_controller_runs_on_when_its_window_closes() {
 /// whose `activeDeadlineSeconds` is 900 by `manifests/system-upgrade-controller.yaml`.
 #[test]
 fn agents_whose_jobs_have_waited_fifteen_minutes_for_the_servers_are_not_upgraded() {
-    let slow = under("system-upgrade-controller", 3, "", &["strategy.install=\"6m\""]);
+    let slow = run_strategy("system-upgrade-controller", 3, "", &["strategy.install=\"6m\""]);
     assert_eq!(slow.upgrade.result, UpgradeResult::Stalled, "{:?}", slow.upgrade.blocker);
     assert_eq!(steps(&slow, "draining").count(), 0, "they are not even cordoned");
-    let quick = under("system-upgrade-controller", 3, "", &["strategy.install=\"1m\""]);
+    let quick = run_strategy("system-upgrade-controller", 3, "", &["strategy.install=\"1m\""]);
     assert_eq!(quick.upgrade.result, UpgradeResult::Completed);
 }
 
 /// Source: AKS documentation, blue-green-node-pool-upgrade, "Upgrade and commit scenario": cordon blue, then add green.
 #[test]
 fn aks_cordons_all_blue_nodes_before_the_first_green_one_is_there() {
-    let outcome = under("aks-blue-green", 3, "", &[]);
-    assert!(begins(&outcome, "workers", "premarked") < begins(&outcome, "workers", "surge-wait"));
+    let outcome = run_strategy("aks-blue-green", 3, "", &[]);
+    assert!(phase_start(&outcome, "workers", "premarked") < phase_start(&outcome, "workers", "surge-wait"));
     assert_eq!(outcome.upgrade.result, UpgradeResult::Completed);
 }
 
 /// Source: AKS documentation, upgrade-aks-node-pools-rolling, "Customize node surge": from 1.35, AKS falls back to a
 /// surge of one; Azure/AKS issue 4818: before that, the operation fails immediately.
 #[test]
-fn aks_fails_at_once_without_room_for_its_whole_surge_and_from_1_35_on_goes_with_one_node() {
+fn aks_without_surge_quota_fails_or_from_1_35_surges_one_node() {
     // The quota covers three control-plane nodes, four workers, two client nodes and one surge node.
     let room = ["cluster.cloud.quota=10", "strategy.max_surge=2"];
-    let old = under("aks-rolling", 4, "", &room);
+    let old = run_strategy("aks-rolling", 4, "", &room);
     assert_eq!(old.upgrade.result, UpgradeResult::Failed);
     assert!(old.upgrade.seconds < 1200.0, "{}", old.upgrade.seconds);
     let versions = ["cluster.version={ from = \"1.35.1\", to = \"1.36.0\" }"];
-    let new = under("aks-rolling", 4, "", &[&room[..], &versions].concat());
+    let new = run_strategy("aks-rolling", 4, "", &[&room[..], &versions].concat());
     assert_eq!(new.upgrade.result, UpgradeResult::Completed, "{:?}", new.upgrade.blocker);
-    assert_eq!(together(&new, "draining"), 1, "behind a single buffer node");
+    assert_eq!(max_concurrent(&new, "draining"), 1, "behind a single buffer node");
 }
 
 /// Source: AKS troubleshooting, "UnsatisfiablePDB": a PDB with maxUnavailable 0 is detected before the upgrade starts.
 #[test]
-fn aks_refuses_an_upgrade_that_a_budget_of_zero_would_block_unless_it_is_forced() {
+fn aks_rejects_a_max_unavailable_0_pdb_unless_forced() {
     let zero = "app.web.pdb={ max_unavailable = 0 }";
     for strategy in ["aks-rolling", "aks-blue-green"] {
-        let outcome = under(strategy, 3, "", &[zero]);
+        let outcome = run_strategy(strategy, 3, "", &[zero]);
         assert_eq!(outcome.upgrade.result, UpgradeResult::Failed, "{strategy}");
         assert!(outcome.upgrade.seconds < 1.0, "{strategy}: not even the control plane is touched");
     }
-    let forced = under("aks-rolling", 3, "", &[zero, "strategy.force_upgrade=true"]);
+    let forced = run_strategy("aks-rolling", 3, "", &[zero, "strategy.force_upgrade=true"]);
     assert_eq!(forced.upgrade.result, UpgradeResult::Completed, "{:?}", forced.upgrade.blocker);
 }
 
 /// Source: karpenter `pkg/controllers/disruption/types.go`, `NewCandidate`: a node with a pod that a PDB protects is
 /// not a candidate, unless terminationGracePeriod is set.
 #[test]
-fn karpenter_passes_a_node_over_whose_budget_allows_nothing_and_replaces_the_others() {
-    let outcome = under("karpenter-drift", 4, KEPT, &[]);
+fn karpenter_skips_a_pdb_blocked_node_and_replaces_the_others() {
+    let outcome = run_strategy("karpenter-drift", 4, UNEVICTABLE_POD, &[]);
     assert_eq!(outcome.upgrade.result, UpgradeResult::Stalled, "one node is never replaced");
     assert_eq!(steps(&outcome, "draining").count(), 3, "{:?}", outcome.upgrade.steps);
     assert!(
@@ -188,7 +188,7 @@ fn karpenter_passes_a_node_over_whose_budget_allows_nothing_and_replaces_the_oth
         "{:?}",
         outcome.upgrade
     );
-    let bounded = under("karpenter-drift", 4, KEPT, &["strategy.termination_grace_period=\"30m\""]);
+    let bounded = run_strategy("karpenter-drift", 4, UNEVICTABLE_POD, &["strategy.termination_grace_period=\"30m\""]);
     assert_eq!(bounded.upgrade.result, UpgradeResult::Completed);
 }
 
@@ -199,12 +199,12 @@ fn karpenter_disrupts_a_node_of_each_pool_at_a_time() {
     let parts = [pool("a", 3), pool("b", 3), "[strategy]\nname = \"karpenter-drift\"\n".to_owned()];
     let parts: Vec<&str> = parts.iter().map(String::as_str).collect();
     let outcome = run(&scenario(&parts, &[]), 1);
-    assert_eq!((outcome.upgrade.result, together(&outcome, "surge-wait")), (UpgradeResult::Completed, 2));
+    assert_eq!((outcome.upgrade.result, max_concurrent(&outcome, "surge-wait")), (UpgradeResult::Completed, 2));
 }
 
-/// A node pool with a Cluster Autoscaler, which adds a worker when `LOAD` scales the workload up during the
+/// A node pool with a Cluster Autoscaler, which adds a worker when `RISING_LOAD` scales the workload up during the
 /// control-plane upgrade.
-const GROWS: &str = r#"
+const AUTOSCALED_POOL: &str = r#"
 [[node_pool]]
 name = "workers"
 count = 3
@@ -215,7 +215,7 @@ name = "cluster-autoscaler"
 scale_down = false
 "#;
 
-const LOAD: [&str; 5] = [
+const RISING_LOAD: [&str; 5] = [
     "app.web.replicas=6",
     "app.web.cpu=900",
     "app.web.hpa={ min = 6, max = 12, target_cpu = \"80%\", cpu_time = \"40ms\" }",
@@ -225,20 +225,25 @@ const LOAD: [&str; 5] = [
 
 /// Source: kops `docs/tutorial/upgrading-kubernetes.md`; `cmd/kops/reconcile_cluster.go`, `RunReconcileCluster`.
 #[test]
-fn a_worker_that_comes_while_masters_roll_is_newer_than_an_api_server_up_to_kops_1_30_only() {
+fn worker_added_mid_upgrade_violates_skew_only_up_to_kops_1_30() {
     for (strategy, breaks) in [("kops-1.30", true), ("kops", false)] {
         let strategy_table = format!("[strategy]\nname = \"{strategy}\"\n");
-        let outcome = run(&scenario(&[GROWS, &strategy_table], &LOAD), 1);
+        let outcome = run(&scenario(&[AUTOSCALED_POOL, &strategy_table], &RISING_LOAD), 1);
         assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{strategy}: {:?}", outcome.upgrade.blocker);
-        assert_eq!(laws(&outcome).contains(&"version-skew"), breaks, "{strategy}: {:?}", outcome.reasons);
+        assert_eq!(
+            violated_invariants(&outcome).contains(&"version-skew"),
+            breaks,
+            "{strategy}: {:?}",
+            outcome.reasons
+        );
     }
 }
 
 /// Source: kops `upup/pkg/fi/cloudup/awsup/aws_cloud.go`, `deregisterInstanceFromTargetGroup`, called before the drain.
 #[test]
-fn kops_drains_a_master_once_the_load_balancer_of_the_api_has_let_it_go() {
-    let outcome = under("kops", 2, "", &["cluster.control_plane.load_balancer=\"nlb\""]);
-    let waited = begins(&outcome, "master-1", "draining") - begins(&outcome, "master-1", "detaching");
+fn kops_deregisters_a_control_plane_node_before_draining_it() {
+    let outcome = run_strategy("kops", 2, "", &["cluster.control_plane.load_balancer=\"nlb\""]);
+    let waited = phase_start(&outcome, "master-1", "draining") - phase_start(&outcome, "master-1", "detaching");
     assert!(waited >= 100.0, "{waited}");
     assert_eq!(outcome.upgrade.result, UpgradeResult::Completed);
     assert!(outcome.api.degraded_s < 1.0, "{:?}", outcome.api);
@@ -251,8 +256,8 @@ fn kubespray_drains_a_fifth_of_all_workers_together_whatever_their_pools() {
     let parts = [pool("a", 5), pool("b", 5), "[strategy]\nname = \"kubespray\"\n".to_owned()];
     let parts: Vec<&str> = parts.iter().map(String::as_str).collect();
     let outcome = run(&scenario(&parts, &[]), 1);
-    assert_eq!((outcome.upgrade.result, together(&outcome, "transition")), (UpgradeResult::Completed, 2));
-    assert_eq!(begins(&outcome, "a-1", "transition"), begins(&outcome, "a-2", "transition"), "in step");
+    assert_eq!((outcome.upgrade.result, max_concurrent(&outcome, "transition")), (UpgradeResult::Completed, 2));
+    assert_eq!(phase_start(&outcome, "a-1", "transition"), phase_start(&outcome, "a-2", "transition"), "in step");
 }
 
 /// Source: argo-rollouts `utils/replicaset/canary.go`, `approximateWeightedCanaryStableReplicaCounts`.
@@ -270,14 +275,14 @@ horizon = "11m"
 "#;
     let same = "cluster.version={ from = \"1.34.1\", to = \"1.34.1\" }";
     let flaw = ["app.web.replicas=2", "app.web.flaw={ errors = \"100%\" }", "app.web.traffic.users.rps=100", same];
-    let outcome = under("none", 3, rollout, &flaw);
+    let outcome = run_strategy("none", 3, rollout, &flaw);
     let lost = outcome.requests.lost as f64 / outcome.requests.sent as f64;
     assert!((0.55..0.67).contains(&lost), "two thirds of ten of eleven minutes: {lost}");
 }
 
 /// Source: kubernetes/autoscaler `simulator/drainability/rules/pdb/rule.go`, `Drainable`.
 #[test]
-fn an_autoscaler_leaves_a_node_alone_whose_pod_a_budget_keeps() {
+fn cluster_autoscaler_skips_a_node_with_a_pdb_blocked_pod() {
     let same = "cluster.version={ from = \"1.34.1\", to = \"1.34.1\" }";
     let rest = r#"
 [[node_pool]]
@@ -292,7 +297,7 @@ horizon = "1h"
 [strategy]
 name = "none"
 "#;
-    let outcome = run(&scenario(&[KEPT, rest], &[same]), 1);
+    let outcome = run(&scenario(&[UNEVICTABLE_POD, rest], &[same]), 1);
     let said = |words: &str| outcome.upgrade.remarks.iter().any(|remark| remark.text.contains(words));
     assert!(said("unneeded since") && !said("a PodDisruptionBudget blocked eviction"), "{:?}", outcome.upgrade.remarks);
 }
@@ -306,7 +311,7 @@ target = "load-balancer"
 interval = "1s"
 "#;
 
-const NO_ROOM: &str = r#"
+const ZONE_WITHOUT_CAPACITY: &str = r#"
 [[fault]]
 kind = "zone-capacity"
 target = "zone-3"
@@ -317,8 +322,13 @@ lasting = "90m"
 /// Source: EKS user guide, "Update existing cluster to new Kubernetes version": new API servers replace the old ones;
 /// if a check fails EKS reverts, and running applications are not affected.
 #[test]
-fn the_api_is_there_while_eks_takes_an_update_of_its_control_plane_back() {
-    let outcome = under("eks-managed", 3, &[API_CLIENT, NO_ROOM].concat(), &["cluster.control_plane.zones=3"]);
+fn api_stays_available_during_an_eks_control_plane_rollback() {
+    let outcome = run_strategy(
+        "eks-managed",
+        3,
+        &[API_CLIENT, ZONE_WITHOUT_CAPACITY].concat(),
+        &["cluster.control_plane.zones=3"],
+    );
     assert!(outcome.upgrade.blocker.as_deref().is_some_and(|why| why.contains("rolled back")), "{:?}", outcome.upgrade);
     let failed: u64 = outcome.probes.values().flat_map(|targets| targets.values()).map(|probe| probe.failed).sum();
     assert_eq!((failed, outcome.requests.lost), (0, 0));
@@ -327,7 +337,7 @@ fn the_api_is_there_while_eks_takes_an_update_of_its_control_plane_back() {
 /// EKS Auto Mode and GKE Autopilot eventually override the PDB, Rancher does not drain by default, and k0s retries
 /// indefinitely. Sources: see `rollproof show NAME` for each strategy.
 #[test]
-fn each_managed_mode_ends_a_blocked_drain_in_its_own_way() {
+fn eks_auto_autopilot_rancher_and_k0s_differ_on_a_blocked_drain() {
     for (strategy, overrides, result, violates) in [
         ("eks-auto", &["limits.horizon=\"48h\""][..], UpgradeResult::Completed, true),
         ("gke-autopilot", &[], UpgradeResult::Completed, true),
@@ -335,7 +345,7 @@ fn each_managed_mode_ends_a_blocked_drain_in_its_own_way() {
         ("rancher", &["strategy.drain=true"], UpgradeResult::Stalled, false),
         ("k0s-autopilot", &[], UpgradeResult::Stalled, false),
     ] {
-        let outcome = under(strategy, 3, KEPT, overrides);
+        let outcome = run_strategy(strategy, 3, UNEVICTABLE_POD, overrides);
         assert_eq!(outcome.upgrade.result, result, "{strategy} {overrides:?}: {:?}", outcome.upgrade.blocker);
         assert_eq!(outcome.pdb_violations > 0, violates, "{strategy} {overrides:?}");
         assert_eq!(outcome.requests.lost, 0, "{strategy} {overrides:?}: `web` has its budget");
@@ -345,10 +355,10 @@ fn each_managed_mode_ends_a_blocked_drain_in_its_own_way() {
 /// Source: rancher/rancher `pkg/apis/rke.cattle.io/v1/cluster_configuration_types.go`, `DrainOptions.GracePeriod`, an
 /// int whose zero value reaches `drain.Helper` in `pkg/controllers/capr/machinedrain/machinedrain.go`, `getHelper`.
 #[test]
-fn rancher_waits_for_no_hook_where_a_cluster_object_names_no_grace_period() {
+fn rancher_skips_prestop_hooks_if_its_drain_grace_period_is_unset() {
     let longest = |own_grace: bool| {
         let own_grace = format!("strategy.own_grace={own_grace}");
-        let outcome = under("rancher", 3, "", &["strategy.drain=true", &own_grace]);
+        let outcome = run_strategy("rancher", 3, "", &["strategy.drain=true", &own_grace]);
         let drains = steps(&outcome, "draining").filter_map(|step| step.end_s.map(|end| end - step.start_s));
         drains.fold(0.0, f64::max)
     };
@@ -357,9 +367,9 @@ fn rancher_waits_for_no_hook_where_a_cluster_object_names_no_grace_period() {
 
 /// Sources: see `rollproof show NAME` for each strategy.
 #[test]
-fn each_managed_mode_upgrades_a_cluster_without_a_loss() {
+fn eks_auto_autopilot_rancher_and_k0s_lose_no_requests() {
     for strategy in ["eks-auto", "gke-autopilot", "rancher", "k0s-autopilot"] {
-        let outcome = under(strategy, 4, "", &[]);
+        let outcome = run_strategy(strategy, 4, "", &[]);
         assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{strategy}: {:?}", outcome.upgrade.blocker);
         assert_eq!(outcome.verdict, Verdict::Holds, "{strategy}: {:?}", outcome.reasons);
     }
@@ -368,10 +378,10 @@ fn each_managed_mode_upgrades_a_cluster_without_a_loss() {
 /// Source: siderolabs/talos issue 7859: the virtual IP stays on its node while that node's API server is replaced, so
 /// connections are refused.
 #[test]
-fn talos_own_address_refuses_while_the_api_server_of_its_holder_is_replaced() {
+fn talos_vip_refuses_connections_while_its_api_server_is_replaced() {
     let address = |preset: &str| {
         let preset = format!("cluster.control_plane.load_balancer=\"{preset}\"");
-        under("talos-k8s", 2, API_CLIENT, &[&preset])
+        run_strategy("talos-k8s", 2, API_CLIENT, &[&preset])
     };
     let failed = |outcome: &Outcome| {
         outcome.probes.values().flat_map(|ends| ends.values()).map(|probe| probe.failed).sum::<u64>()
@@ -385,12 +395,12 @@ fn talos_own_address_refuses_while_the_api_server_of_its_holder_is_replaced() {
 /// Source: aws/containers-roadmap issue 1453: an Auto Scaling group launches an instance in the zone with too few, and
 /// terminates another, with its pods, about 20 s later.
 #[test]
-fn a_managed_node_group_evens_out_its_zones_by_itself_once_there_is_room_again() {
+fn managed_node_group_rebalances_zones_when_capacity_returns() {
     let fault =
         "[[fault]]\nkind = \"zone-capacity\"\ntarget = \"zone-3\"\nat = \"workers-1:transition\"\nlasting = \"90m\"\n";
     let moved = |rebalance: bool| {
         let rebalance = format!("node_pool.workers.group.rebalance={rebalance}");
-        under("eks-managed-minimal", 6, fault, &["limits.tail=\"2h\"", &rebalance]).pods.moves
+        run_strategy("eks-managed-minimal", 6, fault, &["limits.tail=\"2h\"", &rebalance]).pods.moves
     };
     assert!(moved(true) > moved(false), "pods move again after the upgrade: {} {}", moved(true), moved(false));
 }

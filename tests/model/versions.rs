@@ -29,22 +29,23 @@ fn cluster(from: &str, to: &str, rest: &str) -> Scenario {
 }
 
 /// A workload that loses no requests when it is terminated gracefully.
-const CAREFUL: &str = "[app.web]\nreplicas = 4\nreadiness = { period = \"2s\" }\npre_stop = \"10s\"\ngrace = \"60s\"\n\
-                       on_sigterm = \"drain\"\npdb = { max_unavailable = 1 }\ntraffic.users = { from = \"pool:clients\", rps = 50 }\n";
+const GRACEFUL_WORKLOAD: &str = "[app.web]\nreplicas = 4\nreadiness = { period = \"2s\" }\npre_stop = \"10s\"\n\
+                       grace = \"60s\"\non_sigterm = \"drain\"\npdb = { max_unavailable = 1 }\n\
+                       traffic.users = { from = \"pool:clients\", rps = 50 }\n";
 
 /// The time of the first trace event from `after` on that matches `wanted`, in seconds.
-fn first(trace: &Trace, after: f64, wanted: impl Fn(&Fact) -> bool) -> Option<f64> {
+fn first_event_time(trace: &Trace, after: f64, wanted: impl Fn(&Fact) -> bool) -> Option<f64> {
     let found = trace.records.iter().filter(|record| record.at.secs_f64() >= after);
     found.map(|record| (record.at.secs_f64(), &record.fact)).find(|(_, fact)| wanted(fact)).map(|(at, _)| at)
 }
 
 /// Source: kubernetes PR 124220; measured: 1.30.14 replaced by 1.31.14 restarts every container.
 #[test]
-fn a_kubelet_that_crosses_a_change_of_the_hash_in_place_restarts_every_container() {
+fn in_place_kubelet_upgrade_restarts_containers_if_their_hash_changes() {
     let in_place = "[strategy]\nname = \"plan\"\n[[strategy.stage]]\nname = \"workers\"\ngroups = \"workers\"\n\
                     steps = [\"kubelet\", { gate = [\"node-ready\", \"apps\"], every = \"10s\" }]\n";
     for (from, to, restarts) in [("1.30.8", "1.31.4", 4), ("1.32.1", "1.33.1", 0), ("1.15.7", "1.16.3", 4)] {
-        let ran = finished(&cluster(from, to, &format!("{CAREFUL}{in_place}")), 1, true);
+        let ran = finished(&cluster(from, to, &format!("{GRACEFUL_WORKLOAD}{in_place}")), 1, true);
         let trace = ran.trace.expect("asked for");
         let found = trace.records.iter().filter(|record| matches!(record.fact, Fact::PodRestarted { .. })).count();
         assert_eq!(found, restarts, "{from} to {to}");
@@ -54,12 +55,12 @@ fn a_kubelet_that_crosses_a_change_of_the_hash_in_place_restarts_every_container
 
 /// Source: kubernetes PR 94381.
 #[test]
-fn up_to_1_19_a_crash_looping_pod_under_a_spent_budget_blocks_a_drain_for_ever() {
+fn up_to_1_19_an_exhausted_pdb_blocks_evicting_a_crash_looping_pod() {
     let rest = format!(
         "{}cpu = 100\nspread = \"one-per-host\"\n[[fault]]\nkind = \"memory-kill\"\ntarget = \"web-2\"\nat = \"10s\"\nlasting = \"never\"\n\
          fills = \"1s\"\n[strategy]\nname = \"kubectl-drain\"\nnodes = \"workers-1,workers-2,workers-3\"\nstart = \"10m\"\n\
          [limits]\nhorizon = \"2h\"\n",
-        CAREFUL.replace("replicas = 4", "replicas = 3")
+        GRACEFUL_WORKLOAD.replace("replicas = 4", "replicas = 3")
     );
     let goes = |version: &str| {
         let trace = finished(&cluster(version, version, &rest), 1, true).trace.expect("asked for");
@@ -68,16 +69,16 @@ fn up_to_1_19_a_crash_looping_pod_under_a_spent_budget_blocks_a_drain_for_ever()
             _ => None,
         });
         let broken = broken.expect("it crashes");
-        first(&trace, 600.0, |fact| matches!(fact, Fact::Evicted { pod } if *pod == broken)).is_some()
+        first_event_time(&trace, 600.0, |fact| matches!(fact, Fact::Evicted { pod } if *pod == broken)).is_some()
     };
     assert_eq!(["1.14.10", "1.19.16", "1.20.2", "1.36.2"].map(goes), [false, false, true, true]);
 }
 
 /// Source: `pkg/kubelet/pod_workers.go`, calculateEffectiveGracePeriod.
 #[test]
-fn a_pod_whose_object_vanishes_runs_its_hook_from_1_22_on() {
+fn pod_whose_api_object_vanishes_runs_its_prestop_hook_from_1_22() {
     let rest = format!(
-        "{CAREFUL}[strategy]\nname = \"plan\"\n\
+        "{GRACEFUL_WORKLOAD}[strategy]\nname = \"plan\"\n\
          [[strategy.stage]]\nname = \"backup\"\ngroups = \"masters\"\nfirst = 1\nsteps = [\"etcd-snapshot\"]\n\
          [[strategy.stage]]\nname = \"workers\"\ngroups = \"workers\"\nselect = \"all\"\n\
          steps = [\"cordon\", {{ drain = {{ timeout = \"15m\" }} }}, \"uncordon\"]\nfinish = [{{ soak = \"30m\" }}]\n\
@@ -90,7 +91,7 @@ fn a_pod_whose_object_vanishes_runs_its_hook_from_1_22_on() {
 
 /// Source: `podtopologyspread/common.go`; kubernetes issue 116118.
 #[test]
-fn a_master_without_pods_counts_as_a_host_of_a_hard_spread_unless_taints_are_honoured() {
+fn control_plane_nodes_count_in_topology_spread_unless_taints_are_honoured() {
     let placed = |spread: &str, strategy: &str| {
         let rest = format!("[app.web]\nreplicas = 7\nspread = \"hosts\"\n{spread}[strategy]\nname = \"{strategy}\"\n");
         sim::run(&cluster("1.26.0", "1.26.0", &rest), 1, Watch::default()).map(|ran| ran.outcome.verdict)
@@ -103,7 +104,7 @@ fn a_master_without_pods_counts_as_a_host_of_a_hard_spread_unless_taints_are_hon
 
 /// Sources: `attach_detach_controller.go` ReconcilerMaxWaitForUnmountDuration; aws-ebs-csi-driver issue 1665.
 #[test]
-fn a_volume_of_a_machine_that_goes_right_after_its_drain_is_held_for_six_minutes() {
+fn terminating_a_node_right_after_its_drain_holds_volumes_for_six_minutes() {
     let rest = "[app.search]\nkind = \"StatefulSet\"\nreplicas = 2\nvolume = {}\non_sigterm = \"drain\"\n\
                 [strategy]\nname = \"plan\"\n[[strategy.stage]]\nname = \"workers\"\ngroups = \"workers\"\n\
                 steps = [{ surge = 1 }, \"cordon\", \"drain\", LAST]\n";
@@ -112,7 +113,7 @@ fn a_volume_of_a_machine_that_goes_right_after_its_drain_is_held_for_six_minutes
         let gone = trace.records.iter().filter(|record| matches!(record.fact, Fact::PodDeleting { .. }));
         let back = gone.filter_map(|record| {
             let at = record.at.secs_f64();
-            Some(first(&trace, at, |fact| matches!(fact, Fact::PodReady { ready: true, .. }))? - at)
+            Some(first_event_time(&trace, at, |fact| matches!(fact, Fact::PodReady { ready: true, .. }))? - at)
         });
         back.fold(0.0, f64::max)
     };
@@ -122,23 +123,23 @@ fn a_volume_of_a_machine_that_goes_right_after_its_drain_is_held_for_six_minutes
 
 /// Sources: `endpointslice_controller.go`, defaultSyncBackOff; kubernetes PR 99345.
 #[test]
-fn the_second_of_two_pods_that_go_together_leaves_the_slices_up_to_a_second_later_from_1_19_on() {
+fn concurrent_deletion_delays_an_endpoint_slice_update_from_1_19() {
     let fault =
         |pod: u32, at: &str| format!("[[fault]]\nkind = \"pod-delete\"\ntarget = \"web-{pod}\"\nat = \"{at}\"\n");
     // Slow etcd writes keep the first EndpointSlice update in flight when the second deletion arrives.
     let slow = "[cluster.etcd]\nfsync = \"60ms\"\n";
     let rest = format!(
-        "{CAREFUL}{}{}[strategy]\nname = \"none\"\n[limits]\nhorizon = \"5m\"\n",
+        "{GRACEFUL_WORKLOAD}{}{}[strategy]\nname = \"none\"\n[limits]\nhorizon = \"5m\"\n",
         fault(0, "60s"),
         fault(1, "60040ms")
     );
     let lag = |version: &str| {
         let trace = finished(&cluster(version, version, &format!("{slow}{rest}")), 1, true).trace.expect("kept");
         let (of, from) = (PodId(1), 60.0);
-        let deleted =
-            first(&trace, from, |fact| matches!(fact, Fact::PodDeleting { pod } if *pod == of)).expect("it goes");
-        let out =
-            first(&trace, from, |fact| matches!(fact, Fact::EndpointSet { pod, .. } if *pod == of)).expect("it leaves");
+        let deleted = first_event_time(&trace, from, |fact| matches!(fact, Fact::PodDeleting { pod } if *pod == of))
+            .expect("it goes");
+        let out = first_event_time(&trace, from, |fact| matches!(fact, Fact::EndpointSet { pod, .. } if *pod == of))
+            .expect("it leaves");
         out - deleted
     };
     assert!(lag("1.18.20") < 0.5, "{}", lag("1.18.20"));
@@ -148,9 +149,9 @@ fn the_second_of_two_pods_that_go_together_leaves_the_slices_up_to_a_second_late
 /// Source: apiserver `secure_serving.go` RunServer. Measured on 1.36.2: shutdown takes 60 s with a standby scheduler's
 /// watches, and 1.3 s without watchers.
 #[test]
-fn an_api_server_that_is_watched_is_killed_at_the_end_of_its_grace_from_1_21_on() {
+fn open_watches_delay_api_server_shutdown_until_sigkill_from_1_21() {
     let gap = |from: &str, to: &str| {
-        let rest = format!("{CAREFUL}[strategy]\nname = \"kubeadm\"\n[objective]\nquorum_breaks = 9\n");
+        let rest = format!("{GRACEFUL_WORKLOAD}[strategy]\nname = \"kubeadm\"\n[objective]\nquorum_breaks = 9\n");
         let text = rest.replace(
             "[strategy]",
             "[cluster.control_plane]\nreplicas = 1\nzones = 1\nload_balancer = \"none\"\n[strategy]",
@@ -164,10 +165,10 @@ fn an_api_server_that_is_watched_is_killed_at_the_end_of_its_grace_from_1_21_on(
 /// Source: kubernetes PR 108033. Measured on 1.36.2: an API server that is stopped together with its etcd holds its
 /// port for 20 s.
 #[test]
-fn what_is_started_in_place_of_a_server_that_cannot_leave_its_service_dies_from_1_24_on() {
+fn new_api_server_dies_while_the_old_one_holds_the_port_from_1_24() {
     let rest = format!(
-        "{CAREFUL}[cluster.control_plane]\napi_server = {{ liveness = false }}\n[strategy]\nname = \"by-hand\"\n\
-         half = \"masters\"\ncommand_time = \"0s\"\n"
+        "{GRACEFUL_WORKLOAD}[cluster.control_plane]\napi_server = {{ liveness = false }}\n[strategy]\n\
+         name = \"by-hand\"\nhalf = \"masters\"\ncommand_time = \"0s\"\n"
     );
     let returned = |version: &str, exit: &str| {
         let trace = finished(&cluster(version, version, &format!("{rest}{exit}")), 1, true).trace.expect("kept");
@@ -185,7 +186,7 @@ fn a_stateful_pod_leaves_a_dead_node_that_is_out_of_service_from_1_26_on() {
                 [strategy]\nname = \"none\"\n[limits]\nhorizon = \"40m\"\n";
     let back = |version: &str, actor: &str| {
         let trace = finished(&cluster(version, version, &format!("{rest}{actor}")), 1, true).trace.expect("kept");
-        first(&trace, 60.0, |fact| matches!(fact, Fact::PodReady { ready: true, .. }))
+        first_event_time(&trace, 60.0, |fact| matches!(fact, Fact::PodReady { ready: true, .. }))
     };
     let taint = "[[actor]]\nname = \"out-of-service\"\n";
     assert_eq!([back("1.30.4", ""), back("1.25.4", taint)], [None, None]);
@@ -209,7 +210,7 @@ fn a_broken_pod_holds_a_parallel_stateful_set_in_the_first_patches_of_1_35() {
 
 /// Sources: etcd `interceptor.go` monitorLeader; apiserver `cacher.go` startCaching.
 #[test]
-fn after_three_election_time_outs_without_a_leader_proxies_hear_late() {
+fn kube_proxy_updates_lag_after_etcd_is_leaderless_for_three_timeouts() {
     let stop = |master: u32| {
         format!(
             "[[fault]]\nkind = \"etcd-member-stop\"\ntarget = \"master-{master}\"\nat = \"1m\"\nlasting = \"10s\"\n"
@@ -217,10 +218,11 @@ fn after_three_election_time_outs_without_a_leader_proxies_hear_late() {
     };
     let delete = "[[fault]]\nkind = \"pod-delete\"\ntarget = \"web-1\"\nat = \"71500ms\"\n";
     let latest = |faults: &str| {
-        let rest = format!("{CAREFUL}{delete}{faults}[strategy]\nname = \"none\"\n[limits]\nhorizon = \"5m\"\n");
+        let rest =
+            format!("{GRACEFUL_WORKLOAD}{delete}{faults}[strategy]\nname = \"none\"\n[limits]\nhorizon = \"5m\"\n");
         let lag = |seed| {
             let trace = finished(&cluster("1.30.4", "1.30.4", &rest), seed, true).trace.expect("kept");
-            let out = first(&trace, 70.0, |fact| matches!(fact, Fact::EndpointSet { .. }))?;
+            let out = first_event_time(&trace, 70.0, |fact| matches!(fact, Fact::EndpointSet { .. }))?;
             let soon = trace.records.iter().filter(|record| (out..out + 4.0).contains(&record.at.secs_f64()));
             let mut programmed = soon.filter(|record| matches!(record.fact, Fact::RulesProgrammed { .. }));
             Some(programmed.next_back()?.at.secs_f64() - out)
@@ -233,7 +235,7 @@ fn after_three_election_time_outs_without_a_leader_proxies_hear_late() {
 
 /// Sources: apiserver post-start hooks; kubelet MaxContainerBackOff.
 #[test]
-fn api_servers_that_found_no_etcd_return_minutes_after_it() {
+fn crash_looping_api_servers_recover_minutes_after_etcd() {
     let stop = |master: u32| {
         format!(
             "[[fault]]\nkind = \"etcd-member-stop\"\ntarget = \"master-{master}\"\nat = \"1m\"\nlasting = \"10m\"\n"
@@ -246,7 +248,7 @@ fn api_servers_that_found_no_etcd_return_minutes_after_it() {
 
 /// Source: Kubespray `etcd_access_addresses`.
 #[test]
-fn a_server_that_knows_all_members_serves_while_its_own_is_down() {
+fn api_server_with_all_etcd_endpoints_survives_its_local_member() {
     let rest = "[app.web]\n[[fault]]\nkind = \"etcd-member-stop\"\ntarget = \"master-1\"\nat = \"1m\"\nlasting = \"5m\"\n\
                 [strategy]\nname = \"none\"\n[limits]\nhorizon = \"8m\"\n";
     let degraded = |servers: &str| {
@@ -258,15 +260,15 @@ fn a_server_that_knows_all_members_serves_while_its_own_is_down() {
 
 /// Sources: kubernetes PRs 95981, 96778 and 100376.
 #[test]
-fn pings_find_silent_connections_in_the_patches_that_got_them_too() {
+fn http2_pings_are_enabled_in_the_backported_patch_versions() {
     let pings = |text: &str| Behaviour::of(text.parse().expect("a version")).http2_ping;
     assert!(!pings("1.18.17") && pings("1.18.18") && !pings("1.19.4") && pings("1.19.5") && pings("1.20.0"));
 }
 
 /// Source: `pkg/kubelet/nodeshutdown`; kops `pkg/model/components/kubelet.go`.
 #[test]
-fn pods_that_no_drain_evicts_stop_in_order_where_machines_wait_for_them() {
-    let app = CAREFUL
+fn graceful_node_shutdown_reduces_loss_for_daemon_set_pods() {
+    let app = GRACEFUL_WORKLOAD
         .replace("replicas = 4\n", "kind = \"DaemonSet\"\npool = \"workers\"\n")
         .replace("grace = \"60s\"", "grace = \"15s\"");
     let lost = |machine: &str| {
@@ -284,10 +286,11 @@ fn pods_that_no_drain_evicts_stop_in_order_where_machines_wait_for_them() {
 
 /// Sources: KEP-753; istio issue 11682, linkerd2 issue 11084.
 #[test]
-fn a_hook_of_the_app_does_not_hold_the_proxy_beside_it_unless_that_is_a_native_sidecar() {
+fn prestop_hook_delays_only_a_native_sidecars_shutdown() {
     let lost = |sidecar: &str| {
         let rest = format!(
-            "{CAREFUL}restart_at = \"1m\"\n{sidecar}[strategy]\nname = \"none\"\n[limits]\nhorizon = \"10m\"\n"
+            "{GRACEFUL_WORKLOAD}restart_at = \"1m\"\n{sidecar}[strategy]\nname = \"none\"\n[limits]\n\
+             horizon = \"10m\"\n"
         );
         run(&cluster("1.30.1", "1.30.1", &rest), 1).requests.lost
     };
@@ -297,7 +300,7 @@ fn a_hook_of_the_app_does_not_hold_the_proxy_beside_it_unless_that_is_a_native_s
 
 /// Source: Envoy Gateway issue 9210.
 #[test]
-fn a_probe_that_turns_red_first_empties_a_node_that_still_serves() {
+fn failing_readiness_at_shutdown_loses_requests_with_local_policy() {
     let rest = "[app.gateway]\nreplicas = 3\nspread = \"one-per-host\"\nreadiness = { period = \"5s\", failure_threshold = 1 }\n\
                 pre_stop = \"40s\"\ngrace = \"90s\"\non_sigterm = \"drain\"\nrollout = { max_surge = 0, max_unavailable = 1 }\n\
                 restart_at = \"1m\"\nservice = \"LoadBalancer\"\nunready_at_stop = RED\n\
@@ -308,7 +311,7 @@ fn a_probe_that_turns_red_first_empties_a_node_that_still_serves() {
 }
 
 #[test]
-fn what_stops_an_upgrade_before_its_first_node_is_said_without_a_run() {
+fn etcd_and_cgroup_prerequisites_are_reported_without_a_run() {
     let plan = cluster("1.33.1", "1.35.1", "[app.web]\n[strategy]\nname = \"kops\"\nhops = \"each-minor\"\n");
     let told: Vec<&str> = plan.warnings.messages().collect();
     assert!(told.iter().any(|said| said.contains("upgrading etcd from 3.5.21 to 3.6")), "{told:?}");
@@ -319,7 +322,7 @@ fn what_stops_an_upgrade_before_its_first_node_is_said_without_a_run() {
 }
 
 #[test]
-fn a_version_beyond_the_newest_known_is_taken_for_it_and_says_so() {
+fn unknown_newer_version_runs_with_a_warning() {
     let plan = cluster("1.36", "1.37.0-beta.1", "[app.web]\n[strategy]\nname = \"eks-managed\"\n");
     assert!(
         plan.warnings

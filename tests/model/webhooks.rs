@@ -11,7 +11,7 @@ use rollproof::world::store::NodeReady;
 use crate::common::{assert_conserved, finished, load, run};
 
 #[test]
-fn a_webhook_that_must_be_asked_about_its_own_pods_deadlocks_the_roll_and_is_named() {
+fn webhook_that_gates_its_own_pods_deadlocks_the_upgrade_and_is_named() {
     for seed in 1..=5 {
         let outcome = run(&load("webhook-deadlock", &[]), seed);
         assert_conserved(&outcome);
@@ -28,7 +28,7 @@ fn a_webhook_that_must_be_asked_about_its_own_pods_deadlocks_the_roll_and_is_nam
 }
 
 #[test]
-fn a_webhook_that_leaves_its_own_pods_out_or_may_be_ignored_lets_the_roll_complete() {
+fn self_exempt_or_ignored_webhook_lets_the_upgrade_complete() {
     for change in ["webhook[0].exempt=[\"policy\"]", "webhook[0].failure_policy=\"Ignore\""] {
         for seed in 1..=5 {
             let outcome = run(&load("webhook-deadlock", &[change]), seed);
@@ -82,7 +82,7 @@ lasting = "never"
     )
 }
 
-fn on_evictions(policy: &str, timeout: &str) -> Scenario {
+fn eviction_webhook_scenario(policy: &str, timeout: &str) -> Scenario {
     let text = evictions_text(policy, timeout);
     scenario::parse("evictions", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"))
 }
@@ -99,9 +99,9 @@ fn a_drain_of_the_backend_alone_deadlocks_nothing() {
 }
 
 #[test]
-fn a_silent_backend_holds_each_write_for_its_time_out_and_then_refuses_it() {
+fn unresponsive_webhook_delays_writes_by_its_timeout_then_applies_its_policy() {
     let failed = |policy: &str, timeout: &str| {
-        let finished = finished(&on_evictions(policy, timeout), 1, true);
+        let finished = finished(&eviction_webhook_scenario(policy, timeout), 1, true);
         let trace = finished.trace.expect("it was asked for");
         let of = |record: &rollproof::observe::trace::Record| match record.fact {
             Fact::WebhookFailed { loss, ignored, .. } => Some((record.at.secs_f64(), loss, ignored)),
@@ -120,7 +120,7 @@ fn a_silent_backend_holds_each_write_for_its_time_out_and_then_refuses_it() {
 
 /// Validating webhooks are called in parallel, and each failure is a separate trace event.
 #[test]
-fn two_webhooks_that_fail_one_write_are_both_told() {
+fn two_webhooks_failing_on_one_write_are_both_recorded() {
     let second = "[[webhook]]\nname = \"second\"\napp = \"policy\"\nrules = [\"CREATE pods/eviction\"]\nfailure_policy = \"Ignore\"\n";
     let both = evictions_text("Fail", "10s").replace("[[fault]]", &format!("{second}\n[[fault]]"));
     let scenario = scenario::parse("evictions", &both, &[], None).unwrap_or_else(|refused| panic!("{refused}"));
@@ -149,7 +149,7 @@ fn a_cluster_whose_webhooks_match_nothing_runs_as_one_without() {
 }
 
 /// A scenario with a webhook on Lease updates, whose only backend pod is evicted and cannot be rescheduled.
-fn on_leases(policy: &str) -> Scenario {
+fn lease_webhook_scenario(policy: &str) -> Scenario {
     let text = evictions_text(policy, "10s").replace("\"CREATE pods/eviction\"", "\"UPDATE leases\"");
     let text = text.split("[[fault]]").next().expect("all before it").replace("start = \"2m\"", "nodes = \"edge-1\"");
     scenario::parse("leases", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"))
@@ -158,9 +158,9 @@ fn on_leases(policy: &str) -> Scenario {
 /// Source: `pkg/controller/nodelifecycle`, node-monitor-grace-period 40 s and node-monitor-period 5 s; the kubelet
 /// renews its Lease every 10 s.
 #[test]
-fn nodes_whose_renewals_are_refused_are_lost_after_their_grace() {
+fn rejected_lease_renewals_make_nodes_unknown_after_the_grace_period() {
     for (policy, lost) in [("Fail", true), ("Ignore", false)] {
-        let finished = finished(&on_leases(policy), 1, true);
+        let finished = finished(&lease_webhook_scenario(policy), 1, true);
         let trace = finished.trace.expect("it was asked for");
         let at = |wanted: fn(&Fact) -> bool| {
             trace.records.iter().find(|record| wanted(&record.fact)).map(|record| record.at.secs_f64())
@@ -175,7 +175,7 @@ fn nodes_whose_renewals_are_refused_are_lost_after_their_grace() {
 }
 
 #[test]
-fn nobody_is_lost_while_a_webhook_on_leases_answers() {
+fn nodes_stay_ready_while_the_lease_webhook_responds() {
     let text = evictions_text("Fail", "10s").replace("\"CREATE pods/eviction\"", "\"UPDATE leases\"");
     let text = text.split("[[fault]]").next().expect("all before it").to_owned();
     let scenario = scenario::parse("leases", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"));

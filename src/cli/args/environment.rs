@@ -13,14 +13,14 @@ use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, CommandFactory, FromArgMatches};
 
-use super::{Args, Command, Plan};
+use super::{Args, Command, ScenarioArgs};
 use crate::cli::plan::names_scenario;
 
 /// The variable for `--set`.
-pub(super) const SET: &str = "ROLLPROOF_SET";
+pub(super) const SET_VARIABLE: &str = "ROLLPROOF_SET";
 
 /// The variable for `--context`.
-pub(super) const CONTEXT: &str = "ROLLPROOF_CONTEXT";
+pub(super) const CONTEXT_VARIABLE: &str = "ROLLPROOF_CONTEXT";
 
 /// Pairs of argument ids: the first argument's environment variable is ignored when the second argument is on the
 /// command line.
@@ -31,7 +31,7 @@ const OVERRIDDEN_BY: [(&str, &str); 5] =
 const SCENARIO_OPTIONS: [&str; 6] = ["to", "overrides", "strategy", "load", "accept", "facts"];
 
 /// The arguments of this process.
-pub(crate) struct Parsed {
+pub(crate) struct ParsedArgs {
     pub(crate) args: Args,
     /// Variables that change the scenario, which are easy to leave set by accident.
     pub(crate) scenario_variables: Vec<String>,
@@ -45,15 +45,15 @@ pub(crate) struct UsageError {
 }
 
 /// Value parser for an on/off option, whose variable may be `1`, `true`, `yes`, `on` or their opposites.
-pub(super) fn switch() -> BoolishValueParser {
+pub(super) fn switch_parser() -> BoolishValueParser {
     BoolishValueParser::new()
 }
 
 /// Parses the arguments and environment of this process.
-pub(crate) fn parse() -> Result<Parsed, UsageError> {
+pub(crate) fn parse() -> Result<ParsedArgs, UsageError> {
     // `ROLLPROOF_CONTEXT` makes the input argument optional, so even the first pass must see it.
-    let has_context = std::env::var_os(CONTEXT).is_some_and(|name| !name.is_empty());
-    let is_kept = |arg: &Arg| has_context && arg.get_env() == Some(CONTEXT.as_ref());
+    let has_context = std::env::var_os(CONTEXT_VARIABLE).is_some_and(|name| !name.is_empty());
+    let is_kept = |arg: &Arg| has_context && arg.get_env() == Some(CONTEXT_VARIABLE.as_ref());
     let first_pass = map_args(invoked_command(), &|arg| if is_kept(&arg) { arg } else { arg.env(None) });
     let typed = first_pass.try_get_matches().map_err(|error| {
         let error = match error.kind() {
@@ -68,24 +68,26 @@ pub(crate) fn parse() -> Result<Parsed, UsageError> {
     let given = on_command_line(&typed);
     let used = variables_in_use(typed.subcommand_name(), &given);
     let failed = |error| UsageError { error, variables: used.values().cloned().collect() };
-    let is_for_clap = |arg: &Arg| used.contains_key(arg.get_id().as_str()) && arg.get_env() != Some(SET.as_ref());
+    let is_for_clap =
+        |arg: &Arg| used.contains_key(arg.get_id().as_str()) && arg.get_env() != Some(SET_VARIABLE.as_ref());
     let command = map_args(invoked_command(), &|arg| if is_for_clap(&arg) { arg } else { arg.env(None) });
     let mut args = parse_with(command, std::env::args_os()).map_err(failed)?;
-    if let (Some(plan), Some(text)) = (plan_of(&mut args.command), std::env::var_os(SET)) {
-        let invalid = || failed(clap::Error::raw(ErrorKind::InvalidUtf8, format!("{SET} is not valid UTF-8\n")));
+    if let (Some(plan), Some(text)) = (scenario_args_mut(&mut args.command), std::env::var_os(SET_VARIABLE)) {
+        let invalid =
+            || failed(clap::Error::raw(ErrorKind::InvalidUtf8, format!("{SET_VARIABLE} is not valid UTF-8\n")));
         let mut overrides = split_overrides(text.to_str().ok_or_else(invalid)?);
         // Overrides are applied after `--to`, so an override from the environment would otherwise beat the flag.
         overrides.retain(|setting| !(given.contains("to") && sets_target_version(setting)));
         plan.overrides.splice(..0, overrides);
     }
     // A scenario on the command line takes precedence over variables that apply only to manifests.
-    if let Some(plan) = plan_of(&mut args.command).filter(|plan| names_scenario(plan)) {
+    if let Some(plan) = scenario_args_mut(&mut args.command).filter(|plan| names_scenario(plan)) {
         plan.sources.context.take_if(|_| !given.contains("context"));
         plan.sources.facts.take_if(|_| !given.contains("facts"));
         plan.sources.render &= given.contains("render");
     }
     let scenario_variables = SCENARIO_OPTIONS.iter().filter_map(|id| used.get(*id).cloned()).collect();
-    Ok(Parsed { args, scenario_variables })
+    Ok(ParsedArgs { args, scenario_variables })
 }
 
 /// The command under the name that the user typed. kubectl runs `kubectl-rollproof` for `kubectl rollproof`.
@@ -131,15 +133,15 @@ fn variables_in_use(subcommand: Option<&str>, given: &BTreeSet<&str>) -> BTreeMa
         let (id, name) = (arg.get_id().as_str(), arg.get_env()?);
         let value = std::env::var_os(name).filter(|value| !value.is_empty())?;
         let is_switch = matches!(arg.get_action(), ArgAction::SetTrue);
-        let is_off = is_switch && matches!(switch().parse_ref(&root, None, &value), Ok(false));
-        let is_overridden = given.contains(id) && name != SET
+        let is_off = is_switch && matches!(switch_parser().parse_ref(&root, None, &value), Ok(false));
+        let is_overridden = given.contains(id) && name != SET_VARIABLE
             || OVERRIDDEN_BY.iter().any(|(option, by)| *option == id && given.contains(by));
         (!is_off && !is_overridden).then(|| (id.to_owned(), name.to_string_lossy().into_owned()))
     };
     root.get_arguments().chain(own).filter_map(in_use).collect()
 }
 
-fn plan_of(command: &mut Command) -> Option<&mut Plan> {
+fn scenario_args_mut(command: &mut Command) -> Option<&mut ScenarioArgs> {
     match command {
         Command::Run(run) => Some(&mut run.plan),
         Command::Prove(prove) => Some(&mut prove.plan),

@@ -13,15 +13,15 @@ use rollproof::import::{Pattern, Selector};
 use rollproof::sim::MODEL_VERSION;
 
 use super::aliases;
-pub(crate) use environment::{Parsed, UsageError, parse, parse_stored};
+pub(crate) use environment::{ParsedArgs, UsageError, parse, parse_stored};
 pub(crate) use simulation::{
-    Advise, Check, Compare, Explain, Fidelity, Merge, Plan, Prove, Rare, Run, Sources, Verify,
+    Advise, Check, Compare, Explain, Fidelity, ManifestSources, Merge, Prove, Rare, Run, ScenarioArgs, Verify,
 };
 
 /// Help heading of the options that every command accepts.
-const GLOBAL: &str = "Global options";
+const GLOBAL_HEADING: &str = "Global options";
 /// Help heading of the options that select what `import` reads.
-const FILTER: &str = "Filter options";
+const FILTER_HEADING: &str = "Filter options";
 
 static VERSION: LazyLock<String> = LazyLock::new(|| format!("{} (model {MODEL_VERSION})", env!("CARGO_PKG_VERSION")));
 
@@ -33,23 +33,23 @@ pub(crate) struct Args {
     pub(crate) command: Command,
 
     /// Format of the result on stdout
-    #[arg(short, long, global = true, value_enum, default_value_t = Form::Text, value_name = "FORMAT")]
-    #[arg(env = "ROLLPROOF_OUTPUT", help_heading = GLOBAL)]
-    pub(crate) output: Form,
+    #[arg(short, long, global = true, value_enum, default_value_t = OutputFormat::Text, value_name = "FORMAT")]
+    #[arg(env = "ROLLPROOF_OUTPUT", help_heading = GLOBAL_HEADING)]
+    pub(crate) output: OutputFormat,
 
     /// When to color stdout; `auto` respects NO_COLOR, CLICOLOR_FORCE and TERM=dumb
-    #[arg(long, global = true, value_enum, default_value_t = When::Auto, value_name = "WHEN")]
-    #[arg(env = "ROLLPROOF_COLOR", help_heading = GLOBAL)]
-    pub(crate) color: When,
+    #[arg(long, global = true, value_enum, default_value_t = ColorMode::Auto, value_name = "WHEN")]
+    #[arg(env = "ROLLPROOF_COLOR", help_heading = GLOBAL_HEADING)]
+    pub(crate) color: ColorMode,
 
     /// Print only the verdict and errors
-    #[arg(short, long, global = true, conflicts_with = "verbose", value_parser = environment::switch())]
-    #[arg(env = "ROLLPROOF_QUIET", help_heading = GLOBAL)]
+    #[arg(short, long, global = true, conflicts_with = "verbose", value_parser = environment::switch_parser())]
+    #[arg(env = "ROLLPROOF_QUIET", help_heading = GLOBAL_HEADING)]
     pub(crate) quiet: bool,
 
     /// Print more detail about the run on stderr
-    #[arg(short, long, global = true, value_parser = environment::switch())]
-    #[arg(env = "ROLLPROOF_VERBOSE", help_heading = GLOBAL)]
+    #[arg(short, long, global = true, value_parser = environment::switch_parser())]
+    #[arg(env = "ROLLPROOF_VERBOSE", help_heading = GLOBAL_HEADING)]
     pub(crate) verbose: bool,
 }
 
@@ -110,8 +110,8 @@ pub(crate) enum Command {
     #[command(after_help = examples::SCHEMA)]
     Schema {
         /// Which JSON Schema to print
-        #[arg(value_enum, default_value_t = SchemaOf::Scenario, value_name = "DOCUMENT")]
-        of: SchemaOf,
+        #[arg(value_enum, default_value_t = SchemaKind::Scenario, value_name = "DOCUMENT")]
+        of: SchemaKind,
     },
     /// Print a shell completion script
     #[command(after_help = examples::COMPLETIONS)]
@@ -161,7 +161,7 @@ pub(crate) struct Import {
     pub(crate) print_command: bool,
 
     #[command(flatten)]
-    pub(crate) sources: Sources,
+    pub(crate) sources: ManifestSources,
 
     /// Kubernetes version to upgrade to, such as 1.34 [default: next minor version]
     #[arg(long, env = "ROLLPROOF_TO", value_name = "VERSION", help_heading = simulation::SCENARIO)]
@@ -172,15 +172,15 @@ pub(crate) struct Import {
     pub(crate) strategy: Option<String>,
 
     /// Import only these namespaces (comma-separated)
-    #[arg(short, long, value_name = "NAME", value_delimiter = ',', help_heading = FILTER)]
+    #[arg(short, long, value_name = "NAME", value_delimiter = ',', help_heading = FILTER_HEADING)]
     pub(crate) namespace: Vec<String>,
 
     /// Import only workloads that match this label selector, such as app=web,tier!=cache
-    #[arg(short = 'l', long, value_name = "LABELS", help_heading = FILTER)]
+    #[arg(short = 'l', long, value_name = "LABELS", help_heading = FILTER_HEADING)]
     pub(crate) selector: Option<Selector>,
 
     /// Skip files, namespaces or NAMESPACE/NAME objects that match this pattern; `*` matches any text
-    #[arg(long, value_name = "PATTERN", value_delimiter = ',', help_heading = FILTER)]
+    #[arg(long, value_name = "PATTERN", value_delimiter = ',', help_heading = FILTER_HEADING)]
     pub(crate) exclude: Vec<Pattern>,
 }
 
@@ -238,7 +238,7 @@ pub(crate) enum LabAction {
 pub(crate) struct List {
     /// Category to list [default: all categories]
     #[arg(value_enum, ignore_case = true)]
-    pub(crate) kind: Option<Kind>,
+    pub(crate) kind: Option<ListCategory>,
 }
 
 /// `rollproof show`.
@@ -250,7 +250,7 @@ pub(crate) struct Show {
 
 /// Documents that have a JSON Schema.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum SchemaOf {
+pub(crate) enum SchemaKind {
     /// Scenario files, for validation and completion in editors
     Scenario,
     /// The result.json written by `rollproof run`
@@ -259,7 +259,7 @@ pub(crate) enum SchemaOf {
 
 /// Format of the result on stdout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Form {
+pub(crate) enum OutputFormat {
     /// Human-readable report
     Text,
     /// Machine-readable JSON
@@ -268,7 +268,7 @@ pub(crate) enum Form {
 
 /// When to use color.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum When {
+pub(crate) enum ColorMode {
     /// Use color if stdout is a terminal
     Auto,
     /// Always use color
@@ -279,7 +279,7 @@ pub(crate) enum When {
 
 /// Categories of `rollproof list`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Kind {
+pub(crate) enum ListCategory {
     /// Cluster upgrade tools and procedures
     #[value(aliases = aliases::of_category("strategies"))]
     Strategies,
@@ -309,16 +309,16 @@ mod tests {
     use clap::CommandFactory;
 
     #[test]
-    fn the_arguments_are_consistent() {
+    fn clap_definitions_are_consistent() {
         Args::command().debug_assert();
     }
 
     #[test]
-    fn every_option_of_a_run_is_understood() {
+    fn run_options_are_parsed() {
         let line = "rollproof run plan.toml --seed 7 --set a=1 --set b.c=\"x\" --strategy kops-1.15 -o json --out o --jobs 2 -q";
         let args = parse_stored(line.split(' ')).expect("it parses");
         let Command::Run(run) = args.command else { panic!("it is a run") };
         assert_eq!((run.seed, run.plan.overrides.len(), run.jobs), (7, 2, Some(2)));
-        assert_eq!((args.output, args.quiet), (Form::Json, true));
+        assert_eq!((args.output, args.quiet), (OutputFormat::Json, true));
     }
 }

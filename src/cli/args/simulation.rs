@@ -24,15 +24,15 @@ const FILES: &str = "Output file options";
 
 /// Sources of manifests other than plain files.
 #[derive(Clone, Debug, Default, clap::Args)]
-pub(crate) struct Sources {
+pub(crate) struct ManifestSources {
     /// Read the live cluster of this kubeconfig context with kubectl (read-only, never Secrets), in addition to any
     /// manifests
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
-    #[arg(env = environment::CONTEXT, help_heading = INPUT)]
+    #[arg(env = environment::CONTEXT_VARIABLE, help_heading = INPUT)]
     pub(crate) context: Option<String>,
 
     /// Render each directory that is a kustomization or a Helm chart with your kustomize or helm; never enables plugins
-    #[arg(long, env = "ROLLPROOF_RENDER", value_parser = environment::switch(), help_heading = INPUT)]
+    #[arg(long, env = "ROLLPROOF_RENDER", value_parser = environment::switch_parser(), help_heading = INPUT)]
     pub(crate) render: bool,
 
     /// TOML file with request rates, start-up times and other facts that replace assumptions about the manifests (see
@@ -43,7 +43,7 @@ pub(crate) struct Sources {
 
 /// A scenario and the changes that the command line makes to it.
 #[derive(Clone, Debug, clap::Args)]
-pub(crate) struct Plan {
+pub(crate) struct ScenarioArgs {
     /// Scenario file, built-in scenario name, Kubernetes manifest file or directory, or `-` for stdin; optional with
     /// --context
     #[arg(required_unless_present = "context")]
@@ -54,7 +54,7 @@ pub(crate) struct Plan {
     pub(crate) more: Vec<PathBuf>,
 
     #[command(flatten)]
-    pub(crate) sources: Sources,
+    pub(crate) sources: ManifestSources,
 
     /// Kubernetes version to upgrade to, such as 1.34 [default: from the scenario; for manifests, the next minor
     /// version]
@@ -63,7 +63,7 @@ pub(crate) struct Plan {
 
     /// Override a scenario key with a TOML value; can be repeated. ROLLPROOF_SET takes several overrides, separated by
     /// newlines or by `;` outside quotes, and is applied before any --set flags
-    #[arg(long = "set", env = environment::SET, value_name = "PATH=VALUE", help_heading = SCENARIO)]
+    #[arg(long = "set", env = environment::SET_VARIABLE, value_name = "PATH=VALUE", help_heading = SCENARIO)]
     pub(crate) overrides: Vec<String>,
 
     /// Use this upgrade strategy instead of the scenario's (see `rollproof list strategies`)
@@ -71,7 +71,9 @@ pub(crate) struct Plan {
     pub(crate) strategy: Option<String>,
 
     /// Multiply every client's request rate and stream count by this factor
-    #[arg(long, env = "ROLLPROOF_LOAD", value_name = "FACTOR", value_parser = values::times, help_heading = SCENARIO)]
+    #[arg(
+        long, env = "ROLLPROOF_LOAD", value_name = "FACTOR", value_parser = values::load_factor, help_heading = SCENARIO
+    )]
     pub(crate) load: Option<f64>,
 
     /// Ignore a gap (input that cannot be simulated) by its id, so that it does not make the verdict UNDECIDED; repeatable
@@ -79,7 +81,7 @@ pub(crate) struct Plan {
     pub(crate) accept: Vec<String>,
 
     /// Exit 3 (UNDECIDED) if the verdict depends on a value that the input does not give
-    #[arg(long, env = "ROLLPROOF_STRICT", value_parser = environment::switch(), help_heading = VERDICT)]
+    #[arg(long, env = "ROLLPROOF_STRICT", value_parser = environment::switch_parser(), help_heading = VERDICT)]
     pub(crate) strict: bool,
 }
 
@@ -87,7 +89,7 @@ pub(crate) struct Plan {
 #[derive(Debug, clap::Args)]
 pub(crate) struct Run {
     #[command(flatten)]
-    pub(crate) plan: Plan,
+    pub(crate) plan: ScenarioArgs,
 
     /// Random seed; the same seed reproduces the same run
     #[arg(long, default_value_t = 1, env = "ROLLPROOF_SEED", value_name = "N", help_heading = EXECUTION)]
@@ -98,7 +100,7 @@ pub(crate) struct Run {
     pub(crate) jobs: Option<u32>,
 
     /// Also write reports in these formats, such as junit,html (see `rollproof list formats`)
-    #[arg(long, value_name = "FORMAT", value_delimiter = ',', value_parser = values::format)]
+    #[arg(long, value_name = "FORMAT", value_delimiter = ',', value_parser = values::run_format)]
     #[arg(env = "ROLLPROOF_WRITE", help_heading = FILES)]
     pub(crate) write: Vec<&'static Format>,
 
@@ -107,7 +109,7 @@ pub(crate) struct Run {
     pub(crate) out: PathBuf,
 
     /// Print the result without writing any files
-    #[arg(long, conflicts_with = "write", value_parser = environment::switch())]
+    #[arg(long, conflicts_with = "write", value_parser = environment::switch_parser())]
     #[arg(env = "ROLLPROOF_NO_OUT", help_heading = FILES)]
     pub(crate) no_out: bool,
 }
@@ -116,7 +118,7 @@ pub(crate) struct Run {
 #[derive(Debug, clap::Args)]
 pub(crate) struct Prove {
     #[command(flatten)]
-    pub(crate) plan: Plan,
+    pub(crate) plan: ScenarioArgs,
 
     /// Maximum number of faults to inject in one run
     #[arg(long, default_value_t = 1, value_name = "K", help_heading = FAULTS)]
@@ -128,7 +130,7 @@ pub(crate) struct Prove {
     pub(crate) kinds: Vec<String>,
 
     /// Also estimate the probability that the upgrade fails if faults occur randomly at this hourly rate
-    #[arg(long, value_name = "RATE", value_parser = values::per_hour, help_heading = FAULTS)]
+    #[arg(long, value_name = "RATE", value_parser = values::faults_per_hour, help_heading = FAULTS)]
     pub(crate) faults_per_hour: Option<f64>,
 
     /// Mean time between failures of each kind on each node or pod, for the chance of each flaw and residual risk
@@ -152,11 +154,11 @@ pub(crate) struct Prove {
     pub(crate) seeds: u64,
 
     /// Run random seeds until the fraction of failing runs is shown to be below this bound
-    #[arg(long, default_value_t = 0.001, value_name = "RATE", value_parser = values::share, help_heading = VERDICT)]
+    #[arg(long, default_value_t = 0.001, value_name = "RATE", value_parser = values::fraction, help_heading = VERDICT)]
     pub(crate) bound: f64,
 
     /// Statistical confidence level for --bound
-    #[arg(long, default_value_t = 0.95, value_name = "P", value_parser = values::share, help_heading = VERDICT)]
+    #[arg(long, default_value_t = 0.95, value_name = "P", value_parser = values::fraction, help_heading = VERDICT)]
     pub(crate) confidence: f64,
 
     /// Skip the static checks for risky settings (those of `rollproof check`)
@@ -180,7 +182,7 @@ pub(crate) struct Prove {
     pub(crate) time_budget: Option<std::time::Duration>,
 
     /// Run only shard K of N; combine the shards with `rollproof merge`
-    #[arg(long, value_name = "K/N", value_parser = values::part, help_heading = EXECUTION)]
+    #[arg(long, value_name = "K/N", value_parser = values::shard, help_heading = EXECUTION)]
     #[arg(conflicts_with_all = ["baseline", "fail_fast", "time_budget"])]
     pub(crate) shard: Option<Part>,
 
@@ -202,7 +204,7 @@ pub(crate) struct Prove {
 #[derive(Debug, clap::Args)]
 pub(crate) struct Advise {
     #[command(flatten)]
-    pub(crate) plan: Plan,
+    pub(crate) plan: ScenarioArgs,
 
     /// Do not suggest changes to this scenario key or table, such as app.web.replicas or strategy; can be repeated
     #[arg(long, value_name = "PATH", help_heading = SEARCH)]
@@ -240,7 +242,7 @@ pub(crate) struct Advise {
 #[derive(Debug, clap::Args)]
 pub(crate) struct Compare {
     #[command(flatten)]
-    pub(crate) plan: Plan,
+    pub(crate) plan: ScenarioArgs,
 
     /// Upgrade strategies to compare (comma-separated)
     #[arg(long, value_name = "NAME", value_delimiter = ',', help_heading = COMPARISON)]
@@ -257,7 +259,7 @@ pub(crate) struct Compare {
     pub(crate) seeds: u64,
 
     /// Confidence level of the reported intervals
-    #[arg(long, default_value_t = 0.95, value_name = "P", value_parser = values::share, help_heading = COMPARISON)]
+    #[arg(long, default_value_t = 0.95, value_name = "P", value_parser = values::fraction, help_heading = COMPARISON)]
     pub(crate) confidence: f64,
 
     /// With 1, also prove each variant with one injected fault, and rank the variants by the chance of extra harm
@@ -278,11 +280,11 @@ pub(crate) struct Compare {
     pub(crate) mtbf: Option<rollproof::base::Span>,
 
     /// Highest acceptable fraction of failing runs in each proof; a lower one narrows the chances [default: 0.001]
-    #[arg(long, value_name = "RATE", value_parser = values::share, help_heading = FAULTS)]
+    #[arg(long, value_name = "RATE", value_parser = values::fraction, help_heading = FAULTS)]
     pub(crate) bound: Option<f64>,
 
     /// Run only shard K of N; combine the shards with `rollproof merge`
-    #[arg(long, value_name = "K/N", value_parser = values::part, help_heading = EXECUTION)]
+    #[arg(long, value_name = "K/N", value_parser = values::shard, help_heading = EXECUTION)]
     pub(crate) shard: Option<Part>,
 
     /// Number of threads; does not affect the result
@@ -303,7 +305,7 @@ pub(crate) struct Compare {
 #[derive(Debug, clap::Args)]
 pub(crate) struct Rare {
     #[command(flatten)]
-    pub(crate) plan: Plan,
+    pub(crate) plan: ScenarioArgs,
 
     /// Failure to estimate: etcd-quorum (etcd loses quorum) or ready:NAME (workload NAME has no Ready pod)
     #[arg(long, default_value = "etcd-quorum", value_name = "EVENT", help_heading = ESTIMATE)]
@@ -320,11 +322,11 @@ pub(crate) struct Rare {
     pub(crate) replicates: u64,
 
     /// Confidence level of the reported interval
-    #[arg(long, default_value_t = 0.95, value_name = "P", value_parser = values::share, help_heading = ESTIMATE)]
+    #[arg(long, default_value_t = 0.95, value_name = "P", value_parser = values::fraction, help_heading = ESTIMATE)]
     pub(crate) confidence: f64,
 
     /// Highest acceptable probability: exit 0 if the estimate is below it, 1 if above, 3 if inconclusive
-    #[arg(long, value_name = "P", value_parser = values::share, help_heading = ESTIMATE)]
+    #[arg(long, value_name = "P", value_parser = values::fraction, help_heading = ESTIMATE)]
     pub(crate) bound: Option<f64>,
 
     /// Number of threads; does not affect the result
@@ -399,7 +401,7 @@ pub(crate) struct Fidelity {
 #[derive(Debug, clap::Args)]
 pub(crate) struct Check {
     #[command(flatten)]
-    pub(crate) plan: Plan,
+    pub(crate) plan: ScenarioArgs,
 
     /// Print the scenario with all defaults filled in, and the source of each default
     #[arg(long)]

@@ -2,18 +2,18 @@
 
 use super::super::line::Line;
 use super::super::params::Params;
-use super::super::requests::{LEAD, Load, Sending};
-use super::ACT;
+use super::super::requests::{CLIENT_LEAD_TIME, ClientStats, LoadProfile};
+use super::ACTION_TIME;
 use crate::base::{Span, Time, Version};
 
 /// Returns the time from the start of a simulated run until the experiment's action.
-pub(super) fn before_act() -> Span {
-    ACT.since(Time::ZERO)
+pub(super) fn time_before_action() -> Span {
+    ACTION_TIME.since(Time::ZERO)
 }
 
 /// Returns an override that ends the run `after` the experiment's action (its signal, cordon or restart).
-pub(super) fn ends(after: Span) -> String {
-    format!("limits.horizon=\"{}ms\"", millis(before_act() + after))
+pub(super) fn time_limit_override(after: Span) -> String {
+    format!("limits.horizon=\"{}ms\"", millis(time_before_action() + after))
 }
 
 /// Overrides for the measured Kubernetes 1.36.2 cluster, apart from the version numbers.
@@ -22,29 +22,29 @@ pub(super) fn ends(after: Span) -> String {
 ///   server, which in this version waits for such clients.
 /// - A restarted kubelet renews its Lease after 3 s.
 /// - containerd 2.1 takes longer than 1.6 to remove a sandbox.
-/// - The workload responds more slowly while containers start and stop (`APP_OF_1_36`).
+/// - The workload responds more slowly while containers start and stop (`WORKLOAD_OVERRIDE_1_36`).
 ///
 /// The last two were calibrated from the rollout metrics "deleted to unready" and "cut".
-const OF_1_36: [&str; 3] = [
+const OVERRIDES_1_36: [&str; 3] = [
     "cluster.control_plane.kubelet_to=\"load-balancer\"",
     "cluster.timings.kubelet_start=\"3s\"",
     "cluster.timings.sandbox_removal={uniform=[\"150ms\",\"400ms\"]}",
 ];
-const APP_OF_1_36: &str = "app.web.latency_busy={uniform=[\"30ms\",\"190ms\"]}";
+const WORKLOAD_OVERRIDE_1_36: &str = "app.web.latency_busy={uniform=[\"30ms\",\"190ms\"]}";
 
 /// Returns whether the measurement is from the 1.36.2 cluster. Measurements from the 1.20.2 cluster have no `version`.
-fn is_second(params: &Params<'_>) -> bool {
+fn is_1_36_cluster(params: &Params<'_>) -> bool {
     params.has("version")
 }
 
 /// Returns an override for the 1.36.2 cluster, where each drain command of the measurement script took longer.
 /// Calibrated from the drain metric "first deletion".
-pub(super) fn commands(params: &Params<'_>) -> Option<String> {
-    is_second(params).then(|| "strategy.command_time={uniform=[\"40ms\",\"80ms\"]}".to_owned())
+pub(super) fn command_time_override(params: &Params<'_>) -> Option<String> {
+    is_1_36_cluster(params).then(|| "strategy.command_time={uniform=[\"40ms\",\"80ms\"]}".to_owned())
 }
 
 /// Returns overrides for the measured Kubernetes and etcd versions. The scenario's versions apply if none are given.
-pub(in crate::fidelity) fn parts(params: &Params<'_>) -> Vec<String> {
+pub(in crate::fidelity) fn version_overrides(params: &Params<'_>) -> Vec<String> {
     let mut overrides = Vec::new();
     for (key, path) in [("version", "cluster.version"), ("etcd", "cluster.etcd.version")] {
         let text = params.text(key);
@@ -53,11 +53,11 @@ pub(in crate::fidelity) fn parts(params: &Params<'_>) -> Vec<String> {
         }
         match text.parse::<Version>() {
             Ok(version) => overrides.push(format!("{path}={{from=\"{version}\",to=\"{version}\"}}")),
-            Err(error) => params.refuse_text(key, text, &error.to_string()),
+            Err(error) => params.reject_text(key, text, &error.to_string()),
         }
     }
-    if is_second(params) {
-        overrides.extend(OF_1_36.map(str::to_owned));
+    if is_1_36_cluster(params) {
+        overrides.extend(OVERRIDES_1_36.map(str::to_owned));
     }
     // Validated but otherwise ignored: both kube-proxy modes program the same rules at the same rate, and a simulated
     // run always starts with an empty conntrack table.
@@ -68,7 +68,7 @@ pub(in crate::fidelity) fn parts(params: &Params<'_>) -> Vec<String> {
 
 /// Returns overrides for the workload's replicas, SIGTERM handling, preStop hook and PodDisruptionBudget. By default,
 /// replicas and SIGTERM handling keep the scenario's values, and there is no hook or PDB.
-pub(super) fn app(params: &Params<'_>) -> Vec<String> {
+pub(super) fn workload_overrides(params: &Params<'_>) -> Vec<String> {
     let mut overrides = Vec::new();
     if params.has("replicas") {
         overrides.push(format!("app.web.replicas={}", params.count("replicas", 1, (1, 100))));
@@ -81,20 +81,20 @@ pub(super) fn app(params: &Params<'_>) -> Vec<String> {
         overrides.push(format!("app.web.on_sigterm=\"{on_sigterm}\""));
     }
     // A zero-length preStop hook is nearly the same as none, and measurements with `prestop` 0 had no hook.
-    let pre_stop = params.span("prestop", Span::ZERO);
+    let pre_stop = params.duration("prestop", Span::ZERO);
     overrides.push(format!("app.web.pre_stop=\"{}ms\"", millis(pre_stop)));
-    if is_second(params) {
-        overrides.push(APP_OF_1_36.to_owned());
+    if is_1_36_cluster(params) {
+        overrides.push(WORKLOAD_OVERRIDE_1_36.to_owned());
     }
     if params.choice("sleep", &["exec", "native"]) == "native" {
         overrides.push("app.web.pre_stop_kind=\"sleep\"".to_owned());
     }
-    overrides.push(format!("app.web.pdb={}", budget(params).unwrap_or_else(|| "\"none\"".to_owned())));
+    overrides.push(format!("app.web.pdb={}", pdb_toml(params).unwrap_or_else(|| "\"none\"".to_owned())));
     overrides
 }
 
 /// Converts the `pdb` parameter, such as `minAvailable:5` or `maxUnavailable:20%`, to a TOML inline table.
-fn budget(params: &Params<'_>) -> Option<String> {
+fn pdb_toml(params: &Params<'_>) -> Option<String> {
     let text = params.text("pdb");
     if text.is_empty() {
         return None;
@@ -106,7 +106,7 @@ fn budget(params: &Params<'_>) -> Option<String> {
     };
     let number = amount.strip_suffix('%').unwrap_or(amount);
     if key.is_empty() || number.parse::<u16>().is_err() {
-        params.refuse_text(
+        params.reject_text(
             "pdb",
             text,
             "write the PodDisruptionBudget as \"minAvailable:N\" or \"maxUnavailable:N\", where N is a number or a \
@@ -118,21 +118,22 @@ fn budget(params: &Params<'_>) -> Option<String> {
     Some(format!("{{{key}={quote}{amount}{quote}}}"))
 }
 
-/// Returns the clients' overrides and load profile. Clients start sending [`LEAD`] before the experiment's action.
-pub(super) fn clients(params: &Params<'_>, line: &Line) -> (Vec<String>, Sending) {
+/// Returns the clients' overrides and load profile. Clients start sending [`CLIENT_LEAD_TIME`] before the experiment's
+/// action.
+pub(super) fn client_overrides(params: &Params<'_>, line: &Line) -> (Vec<String>, LoadProfile) {
     let rps = params.count("rps", 100, (1, 10_000));
     let kept = params.has("keepalive").then(|| params.flag("keepalive", true));
     // Without a `secs` parameter, derive the duration from the number of requests sent, since the rate was constant.
-    let sent = line.result.get("load").and_then(|load| serde_json::from_value::<Load>(load.clone()).ok());
+    let sent = line.result.get("load").and_then(|load| serde_json::from_value::<ClientStats>(load.clone()).ok());
     let lasting = sent.map_or(Span::ZERO, |load| Span::millis(load.sent.min(1_000_000_000) * 1000 / rps));
-    let lasting = params.span("secs", lasting).max(LEAD + Span::secs(1));
-    let sending = Sending { rps, lasting, kept };
-    (sending.overrides("app.web.traffic.load", before_act()), sending)
+    let lasting = params.duration("secs", lasting).max(CLIENT_LEAD_TIME + Span::secs(1));
+    let sending = LoadProfile { rps, lasting, kept };
+    (sending.overrides("app.web.traffic.load", time_before_action()), sending)
 }
 
 /// Returns how long after the experiment's action the clients stop sending.
-pub(super) fn end_of(sending: &Sending) -> Span {
-    sending.lasting.saturating_sub(LEAD)
+pub(super) fn sending_end(sending: &LoadProfile) -> Span {
+    sending.lasting.saturating_sub(CLIENT_LEAD_TIME)
 }
 
 pub(super) fn millis(span: Span) -> u64 {
@@ -140,7 +141,7 @@ pub(super) fn millis(span: Span) -> u64 {
 }
 
 /// Converts a simulated node name to the measured one: `workers-2` to `w2`, and `master-2` to `m2`.
-pub(super) fn short(label: &str) -> String {
+pub(super) fn measured_node_name(label: &str) -> String {
     match label.rsplit_once('-') {
         Some(("workers", number)) => format!("w{number}"),
         Some(("master", number)) => format!("m{number}"),

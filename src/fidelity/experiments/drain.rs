@@ -3,7 +3,7 @@
 use serde::Deserialize;
 
 use super::super::row::{Aspect, Rows};
-use super::ACT;
+use super::ACTION_TIME;
 use crate::base::Time;
 use crate::observe::trace::Trace;
 use crate::sim::Finished;
@@ -12,7 +12,7 @@ use crate::world::messages::fact::Fact;
 /// The statistics of one drain, in the format of the `drain` field of a measured result.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Deserialize)]
 #[serde(default)]
-pub(super) struct Drain {
+pub(super) struct DrainStats {
     /// Seconds from the cordon until the last pod was removed.
     pub(super) secs: Option<f64>,
     /// Number of pods evicted.
@@ -21,9 +21,9 @@ pub(super) struct Drain {
     pub(super) retries429: Option<u64>,
 }
 
-impl Drain {
+impl DrainStats {
     /// Appends the drain's metrics to `rows`, prefixing their names with `of`.
-    pub(super) fn rows(&self, of: &str, rows: &mut Rows) {
+    pub(super) fn append_metrics(&self, of: &str, rows: &mut Rows) {
         if let Some(secs) = self.secs {
             rows.seconds(Aspect::Course, format!("{of}drain"), Some(secs));
         }
@@ -37,17 +37,17 @@ impl Drain {
 }
 
 /// The drain of one node in a simulated run.
-pub(super) struct Drained {
+pub(super) struct SimulatedDrain {
     /// The node's name.
     pub(super) unit: String,
     /// When the drain started, in seconds after the experiment's action.
     pub(super) start: f64,
     /// The drain's duration and eviction counts.
-    pub(super) drain: Drain,
+    pub(super) drain: DrainStats,
 }
 
 /// All drains of a simulated run, in order.
-pub(super) fn simulated(finished: &Finished, trace: &Trace) -> Vec<Drained> {
+pub(super) fn simulated_drains(finished: &Finished, trace: &Trace) -> Vec<SimulatedDrain> {
     let steps = finished.outcome.upgrade.steps.iter().filter(|step| step.phase == "draining");
     let one = |step: &crate::sim::outcome::Step| {
         let end = step.end_s.unwrap_or(f64::INFINITY);
@@ -55,12 +55,12 @@ pub(super) fn simulated(finished: &Finished, trace: &Trace) -> Vec<Drained> {
         let count = |wanted: fn(&Fact) -> bool| {
             trace.records.iter().filter(|record| within(record.at) && wanted(&record.fact)).count() as u64
         };
-        let drain = Drain {
+        let drain = DrainStats {
             secs: step.end_s.map(|end| end - step.start_s),
             pods: Some(count(|fact| matches!(fact, Fact::Evicted { .. }))),
             retries429: Some(count(|fact| matches!(fact, Fact::EvictionRefused { .. }))),
         };
-        Drained { unit: step.unit.clone(), start: step.start_s - ACT.secs_f64(), drain }
+        SimulatedDrain { unit: step.unit.clone(), start: step.start_s - ACTION_TIME.secs_f64(), drain }
     };
     steps.map(one).collect()
 }

@@ -3,10 +3,10 @@
 use super::super::line::{Line, Problem};
 use super::super::params::Params;
 use super::super::pods::{self, PodTimes};
-use super::super::requests::{self, Load};
+use super::super::requests::{self, ClientStats};
 use super::super::row::Rows;
-use super::drain::{self, Drain};
-use super::{ACT, Experiment, Plan, cluster, part};
+use super::drain::{self, DrainStats};
+use super::{ACTION_TIME, Experiment, Plan, cluster, result_field};
 use crate::base::Span;
 use crate::sim::Finished;
 
@@ -18,8 +18,8 @@ pub static EXPERIMENT: Experiment = Experiment {
               polled once per second.",
     plan,
     results: &["load", "drain", "pods"],
-    measured,
-    simulated,
+    measured: measured_metrics,
+    simulated: simulated_metrics,
     fitted: &[
         ("first deletion", "strategy.command_time in scenarios/measured"),
         ("last deletion", "strategy.retry_time in scenarios/measured"),
@@ -28,13 +28,13 @@ pub static EXPERIMENT: Experiment = Experiment {
 };
 
 /// Upper bound on the time that the slowest pods take to terminate.
-const SLOWEST: Span = Span::secs(90);
+const MAX_TERMINATION_TIME: Span = Span::secs(90);
 
 fn plan(params: &Params<'_>, line: &Line) -> Plan {
-    let (clients, sending) = cluster::clients(params, line);
-    let mut overrides = cluster::app(params);
+    let (clients, sending) = cluster::client_overrides(params, line);
+    let mut overrides = cluster::workload_overrides(params);
     overrides.extend(clients);
-    overrides.extend(cluster::commands(params));
+    overrides.extend(cluster::command_time_override(params));
     // In measurements that name no node, the pods were on the first worker. The simulator may schedule them elsewhere,
     // so drain the busiest node.
     let nodes = match params.text("node") {
@@ -42,7 +42,7 @@ fn plan(params: &Params<'_>, line: &Line) -> Plan {
         node => match node.strip_prefix('w').filter(|number| number.parse::<u8>().is_ok()) {
             Some(number) => format!("workers-{number}"),
             None => {
-                params.refuse_text(
+                params.reject_text(
                     "node",
                     node,
                     "set the node to drain to \"auto\" or a worker node name such as \"w1\"",
@@ -53,9 +53,9 @@ fn plan(params: &Params<'_>, line: &Line) -> Plan {
     };
     overrides.push(format!("strategy.nodes=\"{nodes}\""));
     // The run ends `limits.tail` after the drain. Make that long enough for the client to finish sending.
-    let tail = cluster::millis(cluster::end_of(&sending));
+    let tail = cluster::millis(cluster::sending_end(&sending));
     overrides.push(format!("limits.tail=\"{tail}ms\""));
-    overrides.push(cluster::ends(cluster::end_of(&sending) + SLOWEST));
+    overrides.push(cluster::time_limit_override(cluster::sending_end(&sending) + MAX_TERMINATION_TIME));
     Plan {
         name: "drainone",
         text: include_str!("../../../scenarios/measured/drainone.toml"),
@@ -64,28 +64,28 @@ fn plan(params: &Params<'_>, line: &Line) -> Plan {
     }
 }
 
-fn measured(line: &Line) -> Result<Rows, Problem> {
+fn measured_metrics(line: &Line) -> Result<Rows, Problem> {
     let mut rows = Rows::default();
-    if let Some(load) = part::<Load>(line, "load")? {
-        requests::measured(&load, &mut rows);
+    if let Some(load) = result_field::<ClientStats>(line, "load")? {
+        requests::append_measured(&load, &mut rows);
     }
-    if let Some(drain) = part::<Drain>(line, "drain")? {
-        drain.rows("", &mut rows);
+    if let Some(drain) = result_field::<DrainStats>(line, "drain")? {
+        drain.append_metrics("", &mut rows);
     }
-    if let Some(times) = part::<Vec<PodTimes>>(line, "pods")? {
-        let times: Vec<PodTimes> = times.into_iter().map(PodTimes::sound).collect();
-        pods::rows(&times, 0, &mut rows);
+    if let Some(times) = result_field::<Vec<PodTimes>>(line, "pods")? {
+        let times: Vec<PodTimes> = times.into_iter().map(PodTimes::without_spurious_startup).collect();
+        pods::append_metrics(&times, 0, &mut rows);
     }
     Ok(rows)
 }
 
-fn simulated(finished: &Finished, _: &Plan) -> Rows {
+fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
     let mut rows = Rows::default();
     let Some(trace) = &finished.trace else { return rows };
-    requests::simulated(&finished.outcome, trace, ACT, &mut rows);
-    if let Some(drained) = drain::simulated(finished, trace).first() {
-        drained.drain.rows("", &mut rows);
+    requests::append_simulated(&finished.outcome, trace, ACTION_TIME, &mut rows);
+    if let Some(drained) = drain::simulated_drains(finished, trace).first() {
+        drained.drain.append_metrics("", &mut rows);
     }
-    pods::rows(&pods::simulated(trace, ACT), 0, &mut rows);
+    pods::append_metrics(&pods::simulated_times(trace, ACTION_TIME), 0, &mut rows);
     rows
 }

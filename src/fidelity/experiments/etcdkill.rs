@@ -7,7 +7,7 @@ use serde::Deserialize;
 use super::super::line::{Line, Problem};
 use super::super::params::Params;
 use super::super::row::{Aspect, Rows, least, most};
-use super::{ACT, Experiment, Plan, cluster, part};
+use super::{ACTION_TIME, Experiment, Plan, cluster, result_field};
 use crate::sim::Finished;
 use crate::sim::outcome::ProbeFigures;
 use crate::world::messages::fact::Fact;
@@ -24,22 +24,22 @@ pub static EXPERIMENT: Experiment = Experiment {
          calibrated from the number of failed puts.",
     plan,
     results: &["members"],
-    measured,
-    simulated,
+    measured: measured_metrics,
+    simulated: simulated_metrics,
     fitted: &[("puts failed", "`probe.puts.overhead`, the measurement script's overhead per put")],
     fitted_on_1_36: &[],
 };
 
 /// Number of control-plane nodes in the measured cluster.
-const MASTERS: u32 = 3;
+const CONTROL_PLANE_NODES: u32 = 3;
 
 fn plan(params: &Params<'_>, _: &Line) -> Plan {
     let signal = params.choice("sig", &["kill", "term"]);
-    let at = cluster::millis(cluster::before_act());
+    let at = cluster::millis(cluster::time_before_action());
     let mut faults = vec![format!(
         "{{kind=\"etcd-member-stop\",target=\"etcd-leader\",at=\"{at}ms\",signal=\"{signal}\",lasting=\"never\"}}"
     )];
-    for master in 1..=MASTERS {
+    for master in 1..=CONTROL_PLANE_NODES {
         faults.push(format!("{{kind=\"api-server-crash\",target=\"master-{master}\",at=\"1s\",lasting=\"never\"}}"));
     }
     let puts = "probe=[{name=\"puts\",kind=\"etcd-put\",target=\"each-member\",interval=\"20ms\",\
@@ -52,7 +52,7 @@ fn plan(params: &Params<'_>, _: &Line) -> Plan {
 /// The write statistics of the client of one surviving etcd member.
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
 #[serde(default)]
-struct Member {
+struct MemberWriteStats {
     longest_ok_gap: Option<(f64, f64)>,
     failed: u64,
     failed_sent: Option<(f64, f64)>,
@@ -60,10 +60,10 @@ struct Member {
     slow: u64,
 }
 
-impl From<&ProbeFigures> for Member {
-    fn from(figures: &ProbeFigures) -> Member {
-        let from_act = |at: f64| at - ACT.secs_f64();
-        Member {
+impl From<&ProbeFigures> for MemberWriteStats {
+    fn from(figures: &ProbeFigures) -> MemberWriteStats {
+        let from_act = |at: f64| at - ACTION_TIME.secs_f64();
+        MemberWriteStats {
             longest_ok_gap: figures.longest_ok_gap_s.map(|[length, start]| (length, from_act(start))),
             failed: figures.failed,
             failed_sent: figures.failed_sent_s.map(|[first, last]| (from_act(first), from_act(last))),
@@ -73,25 +73,25 @@ impl From<&ProbeFigures> for Member {
     }
 }
 
-fn measured(line: &Line) -> Result<Rows, Problem> {
-    let members = part::<BTreeMap<String, Member>>(line, "members")?;
-    Ok(members.map(|members| rows(&members.into_values().collect::<Vec<_>>())).unwrap_or_default())
+fn measured_metrics(line: &Line) -> Result<Rows, Problem> {
+    let members = result_field::<BTreeMap<String, MemberWriteStats>>(line, "members")?;
+    Ok(members.map(|members| member_metrics(&members.into_values().collect::<Vec<_>>())).unwrap_or_default())
 }
 
-fn simulated(finished: &Finished, _: &Plan) -> Rows {
+fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
     let Some(trace) = &finished.trace else { return Rows::default() };
     let stopped = trace.records.iter().find_map(|record| match record.fact {
-        Fact::MemberStopped { member } if record.at >= ACT => Some(format!("master-{}", member.0 + 1)),
+        Fact::MemberStopped { member } if record.at >= ACTION_TIME => Some(format!("master-{}", member.0 + 1)),
         _ => None,
     });
     let probed = finished.outcome.probes.values().flatten();
     let survivors = probed.filter(|(label, _)| Some(*label) != stopped.as_ref());
-    rows(&survivors.map(|(_, figures)| Member::from(figures)).collect::<Vec<_>>())
+    member_metrics(&survivors.map(|(_, figures)| MemberWriteStats::from(figures)).collect::<Vec<_>>())
 }
 
-fn rows(members: &[Member]) -> Rows {
+fn member_metrics(members: &[MemberWriteStats]) -> Rows {
     let mut rows = Rows::default();
-    let mean = |of: fn(&Member) -> u64| {
+    let mean = |of: fn(&MemberWriteStats) -> u64| {
         let sum: u64 = members.iter().map(of).sum();
         (!members.is_empty()).then(|| sum as f64 / members.len() as f64)
     };

@@ -4,7 +4,7 @@
 use super::super::line::{Line, Problem};
 use super::super::params::Params;
 use super::super::row::{Aspect, Rows};
-use super::{ACT, Experiment, Plan, cluster, part};
+use super::{ACTION_TIME, Experiment, Plan, cluster, result_field};
 use crate::base::Span;
 use crate::observe::trace::Record;
 use crate::sim::Finished;
@@ -17,14 +17,14 @@ pub static EXPERIMENT: Experiment = Experiment {
     details: "In the leasekill experiment, leader failover ends when another instance acquires the Lease.",
     plan,
     results: &["failover_secs"],
-    measured,
-    simulated,
+    measured: measured_metrics,
+    simulated: simulated_metrics,
     fitted: &[],
     fitted_on_1_36: &[],
 };
 
 /// Upper bound on the time until a standby takes over.
-const LONGEST: Span = Span::secs(60);
+const MAX_FAILOVER_TIME: Span = Span::secs(60);
 
 fn plan(params: &Params<'_>, _: &Line) -> Plan {
     let (kind, target) = match params.choice("what", &["kcm", "scheduler", "sched"]) {
@@ -32,29 +32,29 @@ fn plan(params: &Params<'_>, _: &Line) -> Plan {
         _ => ("controller-manager-crash", "kcm-leader"),
     };
     let signal = params.choice("sig", &["kill", "term"]);
-    let at = cluster::millis(cluster::before_act());
+    let at = cluster::millis(cluster::time_before_action());
     let fault =
         format!("fault=[{{kind=\"{kind}\",target=\"{target}\",at=\"{at}ms\",signal=\"{signal}\",lasting=\"never\"}}]");
-    let overrides = vec![fault, cluster::ends(LONGEST)];
+    let overrides = vec![fault, cluster::time_limit_override(MAX_FAILOVER_TIME)];
     let text = include_str!("../../../scenarios/measured/leasekill.toml");
     Plan { name: "leasekill", text, overrides, ..Plan::default() }
 }
 
-fn measured(line: &Line) -> Result<Rows, Problem> {
+fn measured_metrics(line: &Line) -> Result<Rows, Problem> {
     let mut rows = Rows::default();
     if line.result.contains_key("failover_secs") {
-        rows.seconds(Aspect::Course, "fail-over", part(line, "failover_secs")?);
+        rows.seconds(Aspect::Course, "fail-over", result_field(line, "failover_secs")?);
     }
     Ok(rows)
 }
 
-fn simulated(finished: &Finished, _: &Plan) -> Rows {
+fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
     let mut rows = Rows::default();
     let Some(trace) = &finished.trace else { return rows };
     // Only one Lease changes hands in this experiment, so there is no need to filter by component.
-    let taken = |record: &&Record| matches!(record.fact, Fact::LeaseTaken { .. }) && record.at > ACT;
+    let taken = |record: &&Record| matches!(record.fact, Fact::LeaseTaken { .. }) && record.at > ACTION_TIME;
     let struck = trace.records.iter().find(taken);
-    let after = |record: &Record| record.at.since(ACT).as_secs_f64();
+    let after = |record: &Record| record.at.since(ACTION_TIME).as_secs_f64();
     rows.seconds(Aspect::Course, "fail-over", struck.map(after));
     rows
 }

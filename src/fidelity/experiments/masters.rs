@@ -5,9 +5,9 @@ use serde::Deserialize;
 
 use super::super::line::{Line, Problem};
 use super::super::params::Params;
-use super::super::requests::{self, LEAD, Load};
+use super::super::requests::{self, CLIENT_LEAD_TIME, ClientStats};
 use super::super::row::{Aspect, Rows, least, most};
-use super::{ACT, Experiment, Plan, cluster, part};
+use super::{ACTION_TIME, Experiment, Plan, cluster, result_field};
 use crate::base::{Span, Time};
 use crate::observe::trace::Trace;
 use crate::sim::Finished;
@@ -25,30 +25,31 @@ pub static EXPERIMENT: Experiment = Experiment {
          number of writes sent.",
     plan,
     results: &["load", "api_sent", "api_failed", "api_slow", "api_bad", "etcd_leader_at_start", "exits"],
-    measured,
-    simulated,
+    measured: measured_metrics,
+    simulated: simulated_metrics,
     fitted: &[("API writes sent", "`probe.writes.overhead`, the measurement script's overhead per write")],
     fitted_on_1_36: &[],
 };
 
 /// Number of control-plane nodes in the measured cluster.
-const MASTERS: u32 = 3;
+const CONTROL_PLANE_NODES: u32 = 3;
 /// A failed write sent up to this many seconds before a node's restart is attributed to that restart.
-const BEFORE: f64 = 1.0;
+const ATTRIBUTION_LEAD_SECS: f64 = 1.0;
 /// Latency in seconds above which a write counts as slow.
-const SLOW: f64 = 0.5;
+const SLOW_WRITE_SECS: f64 = 0.5;
 
 fn plan(params: &Params<'_>, line: &Line) -> Plan {
-    let (clients, sending) = cluster::clients(params, line);
-    let mut overrides = cluster::app(params);
+    let (clients, sending) = cluster::client_overrides(params, line);
+    let mut overrides = cluster::workload_overrides(params);
     overrides.extend(clients);
-    let (down, pause) = (params.span("down", Span::secs(10)), params.span("interval", Span::secs(12)));
+    let (down, pause) = (params.duration("down", Span::secs(10)), params.duration("interval", Span::secs(12)));
     let signal = params.choice("sig", &["term", "kill"]);
-    let (exit, staged) = (params.span("waitexit", Span::ZERO), params.flag("staged", false));
+    let (exit, staged) = (params.duration("waitexit", Span::ZERO), params.flag("staged", false));
     let step = if line.result.contains_key("exits") { Span::ZERO } else { down + pause };
     // With `staged`, etcd is stopped last, so the script waits for processes to exit twice per node.
-    let end = (down.max(exit * (1 + u64::from(staged))) + pause) * u64::from(MASTERS);
-    let (from, until) = (cluster::before_act().saturating_sub(LEAD), cluster::before_act() + end);
+    let end = (down.max(exit * (1 + u64::from(staged))) + pause) * u64::from(CONTROL_PLANE_NODES);
+    let (from, until) =
+        (cluster::time_before_action().saturating_sub(CLIENT_LEAD_TIME), cluster::time_before_action() + end);
     overrides.extend([
         format!("strategy.master_down=\"{}ms\"", cluster::millis(down)),
         format!("strategy.master_pause=\"{}ms\"", cluster::millis(pause)),
@@ -61,18 +62,18 @@ fn plan(params: &Params<'_>, line: &Line) -> Plan {
             cluster::millis(from),
             cluster::millis(until)
         ),
-        cluster::ends((end + Span::secs(10)).max(cluster::end_of(&sending))),
+        cluster::time_limit_override((end + Span::secs(10)).max(cluster::sending_end(&sending))),
         "limits.tail=\"10m\"".to_owned(),
     ]);
     Plan { name: "masters", text: include_str!("../../../scenarios/measured/masters.toml"), overrides, step }
 }
 
 /// A failed API write: when it was sent and how long it took to fail, both in seconds.
-type Failed = (f64, f64);
+type FailedWrite = (f64, f64);
 
 /// The measured timing of one control-plane node's restart.
 #[derive(Clone, Debug, Deserialize)]
-struct Exits {
+struct RestartTiming {
     /// When the restart began, in seconds after the experiment started.
     at: f64,
     /// Seconds from the start of the restart until each process exited, by name. Killed processes are absent.
@@ -81,71 +82,78 @@ struct Exits {
     down: f64,
 }
 
-impl Exits {
+impl RestartTiming {
     /// Returns the seconds until the node's API server exited, or `down` if it had to be killed.
-    fn server(&self) -> f64 {
+    fn api_server_exit_secs(&self) -> f64 {
         self.exited.get("api").copied().unwrap_or(self.down)
     }
 }
 
-fn measured(line: &Line) -> Result<Rows, Problem> {
+fn measured_metrics(line: &Line) -> Result<Rows, Problem> {
     let mut rows = Rows::default();
-    if let Some(load) = part::<Load>(line, "load")? {
-        requests::measured(&load, &mut rows);
+    if let Some(load) = result_field::<ClientStats>(line, "load")? {
+        requests::append_measured(&load, &mut rows);
     }
-    for (key, name) in [("api_sent", SENT), ("api_failed", FAILED), ("api_slow", SLOW_ONES)] {
-        if let Some(count) = part(line, key)? {
+    for (key, name) in
+        [("api_sent", WRITES_SENT_METRIC), ("api_failed", WRITES_FAILED_METRIC), ("api_slow", WRITES_SLOW_METRIC)]
+    {
+        if let Some(count) = result_field(line, key)? {
             rows.count(Aspect::Writes, name, count);
         }
     }
-    if let Some(failed) = part::<Vec<(f64, f64, serde_json::Value)>>(line, "api_bad")? {
-        let failed: Vec<Failed> = failed.into_iter().map(|(sent, took, _)| (sent, took)).collect();
-        let exits = part::<Vec<Exits>>(line, "exits")?;
+    if let Some(failed) = result_field::<Vec<(f64, f64, serde_json::Value)>>(line, "api_bad")? {
+        let failed: Vec<FailedWrite> = failed.into_iter().map(|(sent, took, _)| (sent, took)).collect();
+        let exits = result_field::<Vec<RestartTiming>>(line, "exits")?;
         let begins = exits.as_ref().map(|exits| exits.iter().map(|turn| turn.at).collect());
-        turns(&failed, &begins.unwrap_or_else(|| each(step_of(line))), &mut rows);
+        append_failed_write_metrics(
+            &failed,
+            &begins.unwrap_or_else(|| evenly_spaced_starts(restart_interval_secs(line))),
+            &mut rows,
+        );
         // Compare exit times only for staged shutdowns. When all processes stop together, a third of API servers exit
         // quickly, a third after 20 s and a third never, so a single value is not meaningful.
         if line.params.contains_key("staged") {
             for (turn, exits) in exits.iter().flatten().enumerate() {
-                rows.seconds(Aspect::Course, exit_of(turn), Some(exits.server()));
+                rows.seconds(Aspect::Course, exit_metric_name(turn), Some(exits.api_server_exit_secs()));
             }
         }
     }
-    if let Some(leaders) = part::<Vec<String>>(line, "etcd_leader_at_start")? {
+    if let Some(leaders) = result_field::<Vec<String>>(line, "etcd_leader_at_start")? {
         let own = leaders.iter().enumerate().filter(|(turn, leader)| **leader == format!("m{}", turn + 1));
-        rows.count(Aspect::Writes, LEADERS, own.count() as u64);
+        rows.count(Aspect::Writes, LEADER_RESTARTS_METRIC, own.count() as u64);
     }
     Ok(rows)
 }
 
-const SENT: &str = "API writes sent";
-const FAILED: &str = "API writes failed";
-const SLOW_ONES: &str = "API writes slow";
-const LEADERS: &str = "turns of the etcd leader";
+const WRITES_SENT_METRIC: &str = "API writes sent";
+const WRITES_FAILED_METRIC: &str = "API writes failed";
+const WRITES_SLOW_METRIC: &str = "API writes slow";
+const LEADER_RESTARTS_METRIC: &str = "turns of the etcd leader";
 
 /// Returns the seconds between the starts of consecutive node restarts. The parameters have already been validated.
-fn step_of(line: &Line) -> f64 {
+fn restart_interval_secs(line: &Line) -> f64 {
     let seconds = |key: &str, default: f64| line.params.get(key).and_then(serde_json::Value::as_f64).unwrap_or(default);
     seconds("down", 10.0) + seconds("interval", 12.0)
 }
 
 /// Returns the start times of node restarts that are `step` seconds apart.
-fn each(step: f64) -> Vec<f64> {
-    (0..MASTERS).map(|turn| f64::from(turn) * step).collect()
+fn evenly_spaced_starts(step: f64) -> Vec<f64> {
+    (0..CONTROL_PLANE_NODES).map(|turn| f64::from(turn) * step).collect()
 }
 
-fn exit_of(turn: usize) -> String {
+fn exit_metric_name(turn: usize) -> String {
     format!("m{}: API server exited after", turn + 1)
 }
 
 /// Appends metrics on failed writes: for each node's restart, their count and when the first and last failed writes
 /// were sent, and overall the longest time to fail.
-fn turns(failed: &[Failed], begins: &[f64], rows: &mut Rows) {
+fn append_failed_write_metrics(failed: &[FailedWrite], begins: &[f64], rows: &mut Rows) {
     for (turn, begin) in begins.iter().enumerate() {
         // Failed writes after the last restart are attributed to that restart.
-        let end = begins.get(turn + 1).map_or(f64::INFINITY, |next| next - BEFORE);
+        let end = begins.get(turn + 1).map_or(f64::INFINITY, |next| next - ATTRIBUTION_LEAD_SECS);
         let sent = || {
-            let within = failed.iter().map(|(sent, _)| *sent).filter(|sent| (begin - BEFORE..end).contains(sent));
+            let within =
+                failed.iter().map(|(sent, _)| *sent).filter(|sent| (begin - ATTRIBUTION_LEAD_SECS..end).contains(sent));
             within.map(|sent| sent - begin)
         };
         let of = format!("m{}: ", turn + 1);
@@ -156,48 +164,52 @@ fn turns(failed: &[Failed], begins: &[f64], rows: &mut Rows) {
     rows.seconds(Aspect::Writes, "failed after", most(failed.iter().map(|(_, took)| *took)));
 }
 
-fn simulated(finished: &Finished, plan: &Plan) -> Rows {
+fn simulated_metrics(finished: &Finished, plan: &Plan) -> Rows {
     let mut rows = Rows::default();
     let Some(trace) = &finished.trace else { return rows };
-    requests::simulated(&finished.outcome, trace, ACT, &mut rows);
-    let (mut sent, mut slow, mut failed) = (0, 0, Vec::<Failed>::new());
+    requests::append_simulated(&finished.outcome, trace, ACTION_TIME, &mut rows);
+    let (mut sent, mut slow, mut failed) = (0, 0, Vec::<FailedWrite>::new());
     for record in &trace.records {
         if let Fact::Probed { sent: at, result, took, .. } = record.fact {
             let took = took.as_secs_f64();
             sent += 1;
             match result {
-                Ok(()) => slow += u64::from(took > SLOW),
-                Err(_) => failed.push((at.secs_f64() - ACT.secs_f64(), took)),
+                Ok(()) => slow += u64::from(took > SLOW_WRITE_SECS),
+                Err(_) => failed.push((at.secs_f64() - ACTION_TIME.secs_f64(), took)),
             }
         }
     }
-    rows.count(Aspect::Writes, SENT, sent);
-    rows.count(Aspect::Writes, FAILED, failed.len() as u64);
-    rows.count(Aspect::Writes, SLOW_ONES, slow);
+    rows.count(Aspect::Writes, WRITES_SENT_METRIC, sent);
+    rows.count(Aspect::Writes, WRITES_FAILED_METRIC, failed.len() as u64);
+    rows.count(Aspect::Writes, WRITES_SLOW_METRIC, slow);
     let begins = match plan.step.is_zero() {
-        true => begins(finished),
-        false => each(plan.step.as_secs_f64()),
+        true => restart_start_times(finished),
+        false => evenly_spaced_starts(plan.step.as_secs_f64()),
     };
-    turns(&failed, &begins, &mut rows);
+    append_failed_write_metrics(&failed, &begins, &mut rows);
     for (turn, begin) in begins.iter().enumerate() {
-        rows.seconds(Aspect::Course, exit_of(turn), exited_after(trace, MasterId(turn as u32), *begin));
+        rows.seconds(
+            Aspect::Course,
+            exit_metric_name(turn),
+            api_server_exit_delay(trace, MasterId(turn as u32), *begin),
+        );
     }
     let own = begins.iter().enumerate().filter(|(turn, begin)| {
-        leader_at(trace, ACT + Span::nanos((**begin * 1e9) as u64)) == Some(MasterId(*turn as u32))
+        etcd_leader_at(trace, ACTION_TIME + Span::nanos((**begin * 1e9) as u64)) == Some(MasterId(*turn as u32))
     });
-    rows.count(Aspect::Writes, LEADERS, own.count() as u64);
+    rows.count(Aspect::Writes, LEADER_RESTARTS_METRIC, own.count() as u64);
     rows
 }
 
 /// Returns when each control-plane node's restart began, in seconds after the first action of the experiment.
-fn begins(finished: &Finished) -> Vec<f64> {
+fn restart_start_times(finished: &Finished) -> Vec<f64> {
     let steps = finished.outcome.upgrade.steps.iter().filter(|step| step.phase == "transition");
-    steps.map(|step| step.start_s - ACT.secs_f64()).collect()
+    steps.map(|step| step.start_s - ACTION_TIME.secs_f64()).collect()
 }
 
 /// Returns the seconds from `begin` until the API server of this control-plane node stopped.
-fn exited_after(trace: &Trace, master: MasterId, begin: f64) -> Option<f64> {
-    let after = |at: Time| at.secs_f64() - ACT.secs_f64() - begin;
+fn api_server_exit_delay(trace: &Trace, master: MasterId, begin: f64) -> Option<f64> {
+    let after = |at: Time| at.secs_f64() - ACTION_TIME.secs_f64() - begin;
     let stopped = trace.records.iter().find(|record| match record.fact {
         Fact::ServerStopped { master: stopped } => stopped == master && after(record.at) >= 0.0,
         _ => false,
@@ -206,7 +218,7 @@ fn exited_after(trace: &Trace, master: MasterId, begin: f64) -> Option<f64> {
 }
 
 /// Returns the etcd member that was the leader just before `at`.
-fn leader_at(trace: &Trace, at: Time) -> Option<MasterId> {
+fn etcd_leader_at(trace: &Trace, at: Time) -> Option<MasterId> {
     let wins = trace.records.iter().take_while(|record| record.at < at).filter_map(|record| match record.fact {
         Fact::MemberLeads { member, .. } => Some(member),
         _ => None,

@@ -22,9 +22,9 @@ use crate::sim::Finished;
 ///
 /// The cluster has been in steady state for a minute by then. Probes, leases and heartbeats have independent phases, so
 /// the action falls at a random point in each of their cycles.
-const ACT: Time = Time::from_nanos(60_000_000_000);
+const ACTION_TIME: Time = Time::from_nanos(60_000_000_000);
 
-pub(super) use cluster::parts;
+pub(super) use cluster::version_overrides;
 
 /// A type of experiment: how to simulate it, and how to extract metrics from measured and simulated results.
 pub struct Experiment {
@@ -80,7 +80,7 @@ pub fn find(name: &str) -> Option<&'static Experiment> {
 }
 
 /// Returns a problem if a measured result has a likely misspelling of a missing key, or none of the compared keys.
-pub(super) fn misnamed(experiment: &Experiment, line: &Line) -> Option<Problem> {
+pub(super) fn check_result_keys(experiment: &Experiment, line: &Line) -> Option<Problem> {
     let known = experiment.results;
     let (given, missing): (Vec<&str>, Vec<&str>) = known.iter().partition(|key| line.result.contains_key(**key));
     for key in line.result.keys().filter(|key| !known.contains(&key.as_str())) {
@@ -96,7 +96,7 @@ pub(super) fn misnamed(experiment: &Experiment, line: &Line) -> Option<Problem> 
 }
 
 /// Deserializes one field of a measured result. Returns `None` if it is absent or null.
-fn part<T: serde::de::DeserializeOwned>(line: &Line, key: &str) -> Result<Option<T>, Problem> {
+fn result_field<T: serde::de::DeserializeOwned>(line: &Line, key: &str) -> Result<Option<T>, Problem> {
     let Some(value) = line.result.get(key).filter(|value| !value.is_null()) else { return Ok(None) };
     serde_json::from_value(value.clone()).map(Some).map_err(|error| {
         let help = "see tests/measured/README.md for the format of measurement files";

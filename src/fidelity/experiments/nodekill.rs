@@ -2,9 +2,9 @@
 
 use super::super::line::{Line, Problem};
 use super::super::params::Params;
-use super::super::requests::{self, Load};
+use super::super::requests::{self, ClientStats};
 use super::super::row::{Aspect, Rows};
-use super::{ACT, Experiment, Plan, cluster, part};
+use super::{ACTION_TIME, Experiment, Plan, cluster, result_field};
 use crate::base::{Span, Time};
 use crate::observe::trace::Trace;
 use crate::sim::Finished;
@@ -19,71 +19,75 @@ pub static EXPERIMENT: Experiment = Experiment {
          condition becomes Unknown.",
     plan,
     results: &["load", "notready", "endpoints", "endpoints_first_change", "first_eviction"],
-    measured,
-    simulated,
+    measured: measured_metrics,
+    simulated: simulated_metrics,
     fitted: &[],
     fitted_on_1_36: &[],
 };
 
 /// Minimum simulated time after the link fails. It exceeds the node monitor grace period.
-const LEAST: Span = Span::secs(75);
+const MIN_OBSERVATION_TIME: Span = Span::secs(75);
 /// Metric names for the first two endpoint changes.
-const CHANGES: [&str; 2] = ["first endpoint change", "second endpoint change"];
+const ENDPOINT_CHANGE_METRICS: [&str; 2] = ["first endpoint change", "second endpoint change"];
 
 fn plan(params: &Params<'_>, line: &Line) -> Plan {
-    let (clients, sending) = cluster::clients(params, line);
-    let mut overrides = cluster::app(params);
+    let (clients, sending) = cluster::client_overrides(params, line);
+    let mut overrides = cluster::workload_overrides(params);
     overrides.extend(clients);
-    overrides.push(cluster::ends(cluster::end_of(&sending).max(LEAST)));
+    overrides.push(cluster::time_limit_override(cluster::sending_end(&sending).max(MIN_OBSERVATION_TIME)));
     let text = include_str!("../../../scenarios/measured/nodekill.toml");
     Plan { name: "nodekill", text, overrides, ..Plan::default() }
 }
 
-fn measured(line: &Line) -> Result<Rows, Problem> {
+fn measured_metrics(line: &Line) -> Result<Rows, Problem> {
     let mut rows = Rows::default();
-    if let Some(load) = part::<Load>(line, "load")? {
-        requests::measured(&load, &mut rows);
+    if let Some(load) = result_field::<ClientStats>(line, "load")? {
+        requests::append_measured(&load, &mut rows);
     }
     if line.result.contains_key("notready") {
-        rows.seconds(Aspect::Course, "node not ready", part(line, "notready")?);
+        rows.seconds(Aspect::Course, "node not ready", result_field(line, "notready")?);
     }
     // Prefer the full list of endpoint changes, which includes the first one.
-    let changes: Option<Vec<(f64, serde_json::Value)>> = part(line, "endpoints")?;
+    let changes: Option<Vec<(f64, serde_json::Value)>> = result_field(line, "endpoints")?;
     match changes {
         Some(changes) => {
-            for (place, name) in CHANGES.into_iter().enumerate() {
+            for (place, name) in ENDPOINT_CHANGE_METRICS.into_iter().enumerate() {
                 rows.seconds(Aspect::Pods, name, changes.get(place).map(|(at, _)| *at));
             }
         }
         None if line.result.contains_key("endpoints_first_change") => {
-            rows.seconds(Aspect::Pods, CHANGES[0], part(line, "endpoints_first_change")?);
+            rows.seconds(Aspect::Pods, ENDPOINT_CHANGE_METRICS[0], result_field(line, "endpoints_first_change")?);
         }
         None => {}
     }
     if line.result.contains_key("first_eviction") {
-        rows.seconds(Aspect::Pods, "first eviction", part(line, "first_eviction")?);
+        rows.seconds(Aspect::Pods, "first eviction", result_field(line, "first_eviction")?);
     }
     Ok(rows)
 }
 
-fn simulated(finished: &Finished, _: &Plan) -> Rows {
+fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
     let mut rows = Rows::default();
     let Some(trace) = &finished.trace else { return rows };
-    requests::simulated(&finished.outcome, trace, ACT, &mut rows);
+    requests::append_simulated(&finished.outcome, trace, ACTION_TIME, &mut rows);
     let unknown = |fact: &Fact| matches!(fact, Fact::NodeReadyIs { ready: NodeReady::Unknown, .. });
-    rows.seconds(Aspect::Course, "node not ready", times(trace, unknown).next());
+    rows.seconds(Aspect::Course, "node not ready", event_times(trace, unknown).next());
     let left = |fact: &Fact| matches!(fact, Fact::EndpointSet { endpoint: Endpoint::Absent, .. });
-    let mut changes = times(trace, left);
-    for name in CHANGES {
+    let mut changes = event_times(trace, left);
+    for name in ENDPOINT_CHANGE_METRICS {
         rows.seconds(Aspect::Pods, name, changes.next());
     }
     let deleting = |fact: &Fact| matches!(fact, Fact::PodDeleting { .. });
-    rows.seconds(Aspect::Pods, "first eviction", times(trace, deleting).next());
+    rows.seconds(Aspect::Pods, "first eviction", event_times(trace, deleting).next());
     rows
 }
 
 /// Returns the times of the matching trace events, in seconds after the link failure.
-fn times<'t>(trace: &'t Trace, wanted: impl Fn(&Fact) -> bool + 't) -> impl Iterator<Item = f64> + 't {
-    let after = |at: Time| at.since(ACT).as_secs_f64();
-    trace.records.iter().filter(move |record| record.at >= ACT && wanted(&record.fact)).map(move |r| after(r.at))
+fn event_times<'t>(trace: &'t Trace, wanted: impl Fn(&Fact) -> bool + 't) -> impl Iterator<Item = f64> + 't {
+    let after = |at: Time| at.since(ACTION_TIME).as_secs_f64();
+    trace
+        .records
+        .iter()
+        .filter(move |record| record.at >= ACTION_TIME && wanted(&record.fact))
+        .map(move |r| after(r.at))
 }

@@ -3,9 +3,9 @@
 use super::super::line::{Line, Problem};
 use super::super::params::Params;
 use super::super::pods::{self, PodTimes};
-use super::super::requests::{self, Load};
+use super::super::requests::{self, ClientStats};
 use super::super::row::{Aspect, Rows, most};
-use super::{ACT, Experiment, Plan, cluster, part};
+use super::{ACTION_TIME, Experiment, Plan, cluster, result_field};
 use crate::base::Span;
 use crate::sim::Finished;
 
@@ -17,8 +17,8 @@ pub static EXPERIMENT: Experiment = Experiment {
          deletion and the last new pod is Ready. The Deployment's status reports completion slightly later.",
     plan,
     results: &["load", "rollout_secs", "all_gone_secs", "pods"],
-    measured,
-    simulated,
+    measured: measured_metrics,
+    simulated: simulated_metrics,
     fitted: &[
         ("scheduled to ready (mid)", "cluster.timings.sandbox and container_start in scenarios/measured"),
         ("scheduled to ready (max)", "cluster.timings.sandbox and container_start in scenarios/measured"),
@@ -34,15 +34,15 @@ pub static EXPERIMENT: Experiment = Experiment {
 };
 
 /// The measured Deployment's `maxSurge`: the number of new pods created before the first old one is deleted.
-const SURGE: usize = 1;
+const MAX_SURGE: usize = 1;
 /// Upper bound on the time that the slowest pods take to terminate after the last deletion.
-const SLOWEST: Span = Span::secs(90);
+const MAX_TERMINATION_TIME: Span = Span::secs(90);
 
 fn plan(params: &Params<'_>, line: &Line) -> Plan {
-    let (clients, sending) = cluster::clients(params, line);
-    let mut overrides = cluster::app(params);
+    let (clients, sending) = cluster::client_overrides(params, line);
+    let mut overrides = cluster::workload_overrides(params);
     overrides.extend(clients);
-    overrides.push(cluster::ends(cluster::end_of(&sending) + SLOWEST));
+    overrides.push(cluster::time_limit_override(cluster::sending_end(&sending) + MAX_TERMINATION_TIME));
     Plan {
         name: "rollout",
         text: include_str!("../../../scenarios/measured/rollout.toml"),
@@ -51,32 +51,32 @@ fn plan(params: &Params<'_>, line: &Line) -> Plan {
     }
 }
 
-fn measured(line: &Line) -> Result<Rows, Problem> {
+fn measured_metrics(line: &Line) -> Result<Rows, Problem> {
     let mut rows = Rows::default();
-    if let Some(load) = part::<Load>(line, "load")? {
-        requests::measured(&load, &mut rows);
+    if let Some(load) = result_field::<ClientStats>(line, "load")? {
+        requests::append_measured(&load, &mut rows);
     }
-    if let Some(seconds) = part(line, "rollout_secs")? {
+    if let Some(seconds) = result_field(line, "rollout_secs")? {
         rows.seconds(Aspect::Course, "rollout complete", Some(seconds));
     }
-    if let Some(seconds) = part(line, "all_gone_secs")? {
+    if let Some(seconds) = result_field(line, "all_gone_secs")? {
         rows.seconds(Aspect::Course, "old pods gone", Some(seconds));
     }
-    if let Some(times) = part::<Vec<PodTimes>>(line, "pods")? {
-        let times: Vec<PodTimes> = times.into_iter().map(PodTimes::sound).collect();
-        pods::rows(&times, SURGE, &mut rows);
+    if let Some(times) = result_field::<Vec<PodTimes>>(line, "pods")? {
+        let times: Vec<PodTimes> = times.into_iter().map(PodTimes::without_spurious_startup).collect();
+        pods::append_metrics(&times, MAX_SURGE, &mut rows);
     }
     Ok(rows)
 }
 
-fn simulated(finished: &Finished, _: &Plan) -> Rows {
+fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
     let mut rows = Rows::default();
     let Some(trace) = &finished.trace else { return rows };
-    requests::simulated(&finished.outcome, trace, ACT, &mut rows);
-    let times = pods::simulated(trace, ACT);
+    requests::append_simulated(&finished.outcome, trace, ACTION_TIME, &mut rows);
+    let times = pods::simulated_times(trace, ACTION_TIME);
     let complete = most(times.iter().flat_map(|pod| [pod.deleting, pod.ready]).flatten());
     rows.seconds(Aspect::Course, "rollout complete", complete);
     rows.seconds(Aspect::Course, "old pods gone", most(times.iter().filter_map(|pod| pod.gone)));
-    pods::rows(&times, SURGE, &mut rows);
+    pods::append_metrics(&times, MAX_SURGE, &mut rows);
     rows
 }

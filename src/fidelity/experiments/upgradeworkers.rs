@@ -5,10 +5,10 @@ use serde::Deserialize;
 use super::super::line::{Line, Problem};
 use super::super::params::Params;
 use super::super::pods::{self, PodTimes};
-use super::super::requests::{self, Load};
+use super::super::requests::{self, ClientStats};
 use super::super::row::{Aspect, Rows};
-use super::drain::{self, Drain};
-use super::{ACT, Experiment, Plan, cluster, part};
+use super::drain::{self, DrainStats};
+use super::{ACTION_TIME, Experiment, Plan, cluster, result_field};
 use crate::base::Span;
 use crate::sim::Finished;
 
@@ -20,8 +20,8 @@ pub static EXPERIMENT: Experiment = Experiment {
          drain metrics mean the same as in the drainone experiment.",
     plan,
     results: &["load", "secs", "steps", "pods"],
-    measured,
-    simulated,
+    measured: measured_metrics,
+    simulated: simulated_metrics,
     fitted: &[
         ("scheduled to ready (mid)", "cluster.timings.kubelet_start in scenarios/measured"),
         ("scheduled to ready (max)", "cluster.timings.kubelet_start in scenarios/measured"),
@@ -33,72 +33,72 @@ pub static EXPERIMENT: Experiment = Experiment {
 };
 
 /// Upper bound on the time that the slowest pods take to terminate.
-const SLOWEST: Span = Span::secs(90);
+const MAX_TERMINATION_TIME: Span = Span::secs(90);
 
 /// The measured timing of one worker node's drain and restart.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
-struct Step {
+struct WorkerTiming {
     node: String,
     start: Option<f64>,
-    drain: Option<Drain>,
+    drain: Option<DrainStats>,
     ready_after: Option<f64>,
 }
 
 fn plan(params: &Params<'_>, line: &Line) -> Plan {
-    let (clients, sending) = cluster::clients(params, line);
-    let mut overrides = cluster::app(params);
+    let (clients, sending) = cluster::client_overrides(params, line);
+    let mut overrides = cluster::workload_overrides(params);
     overrides.extend(clients);
-    let down = params.span("down", Span::secs(5));
+    let down = params.duration("down", Span::secs(5));
     overrides.push(format!("strategy.worker_down=\"{}ms\"", cluster::millis(down)));
-    let tail = cluster::millis(cluster::end_of(&sending));
+    let tail = cluster::millis(cluster::sending_end(&sending));
     overrides.push(format!("limits.tail=\"{tail}ms\""));
-    overrides.push(cluster::ends(cluster::end_of(&sending) + SLOWEST * 3));
+    overrides.push(cluster::time_limit_override(cluster::sending_end(&sending) + MAX_TERMINATION_TIME * 3));
     let text = include_str!("../../../scenarios/measured/upgradeworkers.toml");
     Plan { name: "upgradeworkers", text, overrides, ..Plan::default() }
 }
 
-fn measured(line: &Line) -> Result<Rows, Problem> {
+fn measured_metrics(line: &Line) -> Result<Rows, Problem> {
     let mut rows = Rows::default();
-    if let Some(load) = part::<Load>(line, "load")? {
-        requests::measured(&load, &mut rows);
+    if let Some(load) = result_field::<ClientStats>(line, "load")? {
+        requests::append_measured(&load, &mut rows);
     }
-    if let Some(seconds) = part(line, "secs")? {
+    if let Some(seconds) = result_field(line, "secs")? {
         rows.seconds(Aspect::Course, "whole upgrade", Some(seconds));
     }
-    for step in part::<Vec<Step>>(line, "steps")?.unwrap_or_default() {
+    for step in result_field::<Vec<WorkerTiming>>(line, "steps")?.unwrap_or_default() {
         let of = format!("{}: ", step.node);
         if let Some(start) = step.start {
             rows.seconds(Aspect::Course, format!("{of}begins"), Some(start));
         }
-        step.drain.unwrap_or_default().rows(&of, &mut rows);
+        step.drain.unwrap_or_default().append_metrics(&of, &mut rows);
         if let Some(seconds) = step.ready_after {
             rows.seconds(Aspect::Course, format!("{of}ready after start"), Some(seconds));
         }
     }
-    if let Some(times) = part::<Vec<PodTimes>>(line, "pods")? {
-        let times: Vec<PodTimes> = times.into_iter().map(PodTimes::sound).collect();
-        pods::rows(&times, 0, &mut rows);
+    if let Some(times) = result_field::<Vec<PodTimes>>(line, "pods")? {
+        let times: Vec<PodTimes> = times.into_iter().map(PodTimes::without_spurious_startup).collect();
+        pods::append_metrics(&times, 0, &mut rows);
     }
     Ok(rows)
 }
 
-fn simulated(finished: &Finished, _: &Plan) -> Rows {
+fn simulated_metrics(finished: &Finished, _: &Plan) -> Rows {
     let mut rows = Rows::default();
     let Some(trace) = &finished.trace else { return rows };
-    requests::simulated(&finished.outcome, trace, ACT, &mut rows);
+    requests::append_simulated(&finished.outcome, trace, ACTION_TIME, &mut rows);
     let steps = &finished.outcome.upgrade.steps;
     let end = steps.iter().map(|step| step.end_s).try_fold(0.0_f64, |last, end| Some(last.max(end?)));
-    rows.seconds(Aspect::Course, "whole upgrade", end.map(|end| end - ACT.secs_f64()));
-    for drained in drain::simulated(finished, trace) {
-        let of = format!("{}: ", cluster::short(&drained.unit));
+    rows.seconds(Aspect::Course, "whole upgrade", end.map(|end| end - ACTION_TIME.secs_f64()));
+    for drained in drain::simulated_drains(finished, trace) {
+        let of = format!("{}: ", cluster::measured_node_name(&drained.unit));
         rows.seconds(Aspect::Course, format!("{of}begins"), Some(drained.start));
-        drained.drain.rows(&of, &mut rows);
+        drained.drain.append_metrics(&of, &mut rows);
         // The `joining` phase lasts from the start of the node's last service until the node is seen to be Ready.
         let joining = steps.iter().find(|step| step.unit == drained.unit && step.phase == "joining");
         let lasted = joining.and_then(|step| Some(step.end_s? - step.start_s));
         rows.seconds(Aspect::Course, format!("{of}ready after start"), lasted);
     }
-    pods::rows(&pods::simulated(trace, ACT), 0, &mut rows);
+    pods::append_metrics(&pods::simulated_times(trace, ACTION_TIME), 0, &mut rows);
     rows
 }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use super::history::{first, records, struck};
+use super::trace_search::{first_event_secs, first_fault_secs, records};
 use super::{Judged, PublicCase, Sample, Variant};
 use crate::sim::Finished;
 use crate::world::messages::fact::Fact;
@@ -11,10 +11,10 @@ use crate::world::store::{Component, NodeReady};
 
 const SCENARIO: (&str, &str) = ("public/api-cut.toml", include_str!("../../../scenarios/public/api-cut.toml"));
 /// Duration of the network partition, in seconds.
-const CUT: f64 = 40.0;
+const PARTITION_SECS: f64 = 40.0;
 
 /// An etcd outage with a leader election renew deadline that is longer than the outage.
-pub(super) static LONG_LEASE: PublicCase = PublicCase {
+pub(super) static LONG_LEASE_CASE: PublicCase = PublicCase {
     name: "etcd-cut-long-lease",
     about: "The API servers cannot reach etcd for 40 s, in a cluster with a leader election renew deadline of 107 s \
             and a node monitor grace period of 40 s or 50 s",
@@ -28,12 +28,12 @@ pub(super) static LONG_LEASE: PublicCase = PublicCase {
         Variant { name: "grace 50 s", overrides: &["cluster.control_plane.controllers.node_monitor_grace=\"50s\""] },
     ],
     seeds: 20,
-    figures,
-    judge: judge_long,
+    figures: metrics,
+    judge: judge_long_lease,
 };
 
 /// An etcd outage with the default leader election timings.
-pub(super) static DEFAULT_LEASE: PublicCase = PublicCase {
+pub(super) static DEFAULT_LEASE_CASE: PublicCase = PublicCase {
     name: "etcd-cut-default-lease",
     about: "The API servers cannot reach etcd for 40 s, with default leader election timings (15, 10 and 2 s) and a 40 \
          s node monitor grace period",
@@ -49,12 +49,12 @@ pub(super) static DEFAULT_LEASE: PublicCase = PublicCase {
             "cluster.control_plane.controllers.retry_period=\"2s\"",
         ],
     }],
-    judge: judge_default,
-    ..LONG_LEASE
+    judge: judge_default_lease,
+    ..LONG_LEASE_CASE
 };
 
 /// Only the clients behind the load balancer lose access to the API servers.
-pub(super) static CLIENTS_ONLY: PublicCase = PublicCase {
+pub(super) static CLIENTS_ONLY_CASE: PublicCase = PublicCase {
     name: "client-cut",
     about: "Only the kubelets and other clients behind the load balancer lose access to the API servers for 40 s, with \
          default leader election timings and a 40 s node monitor grace period",
@@ -70,73 +70,74 @@ pub(super) static CLIENTS_ONLY: PublicCase = PublicCase {
             "cluster.control_plane.controllers.retry_period=\"2s\"",
         ],
     }],
-    judge: judge_clients,
-    ..LONG_LEASE
+    judge: judge_clients_only,
+    ..LONG_LEASE_CASE
 };
 
 /// Returns the number of nodes whose Ready condition became Unknown, and the seconds from the partition until a
 /// controller manager lost its Lease (NaN if none did).
-fn figures(finished: &Finished) -> Vec<f64> {
+fn metrics(finished: &Finished) -> Vec<f64> {
     let lost = records(finished).iter().filter_map(|record| match record.fact {
         Fact::NodeReadyIs { node, ready: NodeReady::Unknown } => Some(node),
         _ => None,
     });
     let lost: BTreeSet<_> = lost.collect();
-    let from = struck(finished);
-    let exit =
-        first(finished, from, |fact| matches!(fact, Fact::LeaseLost { component: Component::ControllerManager, .. }));
+    let from = first_fault_secs(finished);
+    let exit = first_event_secs(finished, from, |fact| {
+        matches!(fact, Fact::LeaseLost { component: Component::ControllerManager, .. })
+    });
     vec![lost.len() as f64, exit - from]
 }
 
-fn flapped(sample: &Sample) -> String {
+fn describe_unready_nodes(sample: &Sample) -> String {
     let (least, most) = sample.range(0);
     format!(
         "{}: {least:.0} to {most:.0} nodes become NotReady ({} of {} runs affected)",
         sample.variant,
-        sample.above(0, 0.0),
+        sample.count_above(0, 0.0),
         sample.runs.len()
     )
 }
 
-fn judge_long(samples: &[Sample]) -> Judged {
+fn judge_long_lease(samples: &[Sample]) -> Judged {
     let (short, long) = (&samples[0], &samples[1]);
     Judged {
-        simulated: format!("{}; {}", flapped(short), flapped(long)),
-        fits: short.above(0, 0.0) == short.runs.len() && !short.runs.is_empty() && long.all_within(0, 0.0, 0.0),
+        simulated: format!("{}; {}", describe_unready_nodes(short), describe_unready_nodes(long)),
+        fits: short.count_above(0, 0.0) == short.runs.len() && !short.runs.is_empty() && long.all_within(0, 0.0, 0.0),
         why: "nodes become NotReady in every run with a 40 s node monitor grace period, and in no run with 50 s"
             .to_owned(),
     }
 }
 
-fn judge_default(samples: &[Sample]) -> Judged {
+fn judge_default_lease(samples: &[Sample]) -> Judged {
     let sample = &samples[0];
     let (soonest, latest) = sample.range(1);
     Judged {
         simulated: format!(
             "{}; the kube-controller-manager leader exits after {soonest:.1} to {latest:.1} s",
-            flapped(sample)
+            describe_unready_nodes(sample)
         ),
-        fits: sample.all_within(0, 0.0, 0.0) && sample.all_within(1, 1.0, CUT),
+        fits: sample.all_within(0, 0.0, 0.0) && sample.all_within(1, 1.0, PARTITION_SECS),
         why: "in every run, the kube-controller-manager leader exits during the etcd outage and no node becomes \
              NotReady"
             .to_owned(),
     }
 }
 
-fn judge_clients(samples: &[Sample]) -> Judged {
+fn judge_clients_only(samples: &[Sample]) -> Judged {
     let sample = &samples[0];
-    let stays = sample.sorted(1).is_empty();
+    let stays = sample.sorted_values(1).is_empty();
     Judged {
         simulated: format!(
             "{}; {}",
-            flapped(sample),
+            describe_unready_nodes(sample),
             if stays {
                 "kube-controller-manager remains the leader"
             } else {
                 "the kube-controller-manager leader exits"
             }
         ),
-        fits: sample.above(0, 0.0) == sample.runs.len() && !sample.runs.is_empty() && stays,
+        fits: sample.count_above(0, 0.0) == sample.runs.len() && !sample.runs.is_empty() && stays,
         why: "in every run, kube-controller-manager remains the leader and some nodes become NotReady".to_owned(),
     }
 }

@@ -4,55 +4,55 @@
 use super::{Judged, PublicCase, Sample, Variant};
 use crate::sim::Finished;
 
-const RESTART: (&str, &str) =
+const RESTART_SCENARIO: (&str, &str) =
     ("public/balancer-restart.toml", include_str!("../../../scenarios/public/balancer-restart.toml"));
-const LOCAL: (&str, &str) =
+const LOCAL_TRAFFIC_SCENARIO: (&str, &str) =
     ("public/balancer-local.toml", include_str!("../../../scenarios/public/balancer-local.toml"));
 
 /// A rolling restart behind an AWS Application Load Balancer.
-pub(super) static ALB: PublicCase = PublicCase {
+pub(super) static ALB_CASE: PublicCase = PublicCase {
     name: "alb-restart",
     about: "A rolling restart behind an AWS Application Load Balancer, with a preStop hook of 5 s or 25 s",
     expected: "behind an AWS ALB, a rolling restart drops requests with a 5 s preStop hook, but not with a 25 s hook",
     source: "kubernetes-sigs/aws-load-balancer-controller issue 1064",
     assumed: "the simulation assumes that two replicas serve 20 requests per second",
-    scenario: RESTART,
+    scenario: RESTART_SCENARIO,
     variants: &[
         Variant { name: "5 s", overrides: &[] },
         Variant { name: "25 s", overrides: &["app.web.pre_stop=\"25s\""] },
     ],
     seeds: 10,
-    figures,
-    judge: long_enough,
+    figures: metrics,
+    judge: judge_prestop_length,
 };
 
 /// A rolling restart behind an AWS Network Load Balancer.
-pub(super) static NLB: PublicCase = PublicCase {
+pub(super) static NLB_CASE: PublicCase = PublicCase {
     name: "nlb-restart",
     about: "A rolling restart behind an AWS Network Load Balancer, with a preStop hook of 60 s or 150 s",
     expected: "an AWS NLB takes two minutes to deregister a target, so the preStop hook must last at least that long",
     source: "kubernetes-sigs/aws-load-balancer-controller issue 2366",
     assumed: "the simulation assumes that two replicas with readiness gates serve 20 requests per second",
-    scenario: RESTART,
+    scenario: RESTART_SCENARIO,
     variants: &[
-        Variant { name: "60 s", overrides: &[NLB_IP, "app.web.pre_stop=\"60s\""] },
-        Variant { name: "150 s", overrides: &[NLB_IP, "app.web.pre_stop=\"150s\""] },
+        Variant { name: "60 s", overrides: &[NLB_IP_OVERRIDE, "app.web.pre_stop=\"60s\""] },
+        Variant { name: "150 s", overrides: &[NLB_IP_OVERRIDE, "app.web.pre_stop=\"150s\""] },
     ],
     seeds: 10,
-    figures,
-    judge: long_enough,
+    figures: metrics,
+    judge: judge_prestop_length,
 };
-const NLB_IP: &str = "app.web.load_balancer={ preset = \"nlb-ip\", readiness_gate = true }";
+const NLB_IP_OVERRIDE: &str = "app.web.load_balancer={ preset = \"nlb-ip\", readiness_gate = true }";
 
 /// Replacement of the only pod behind a Google Cloud Application Load Balancer (GKE Ingress).
-pub(super) static GOOGLE_HTTP: PublicCase = PublicCase {
+pub(super) static GOOGLE_HTTP_CASE: PublicCase = PublicCase {
     name: "google-http-restart",
     about: "The only replica behind a GKE Ingress is replaced, and the replacement pod becomes Ready before the load \
          balancer considers it healthy",
     expected: "a GKE Ingress typically returns HTTP 502 for 15 to 20 s when its only backend pod is replaced",
     source: "kubernetes/ingress-gce issue 1718",
     assumed: "the simulation assumes that the pod's readiness gate passes immediately, as the GitHub issue describes",
-    scenario: RESTART,
+    scenario: RESTART_SCENARIO,
     variants: &[Variant {
         name: "plain",
         overrides: &[
@@ -61,12 +61,12 @@ pub(super) static GOOGLE_HTTP: PublicCase = PublicCase {
         ],
     }],
     seeds: 10,
-    figures,
-    judge: |samples| about(&samples[0], OUTAGE, (15.0, 20.0), "of HTTP 502 responses"),
+    figures: metrics,
+    judge: |samples| judge_within_factor_two(&samples[0], OUTAGE_INDEX, (15.0, 20.0), "of HTTP 502 responses"),
 };
 
 /// A node loses its only backend pod behind a Google Cloud passthrough Network Load Balancer.
-pub(super) static GOOGLE: PublicCase = PublicCase {
+pub(super) static GOOGLE_PASSTHROUGH_CASE: PublicCase = PublicCase {
     name: "google-local",
     about: "One of two nodes loses its only backend pod behind a Google Cloud passthrough Network Load Balancer, with \
          externalTrafficPolicy: Local",
@@ -76,7 +76,7 @@ pub(super) static GOOGLE: PublicCase = PublicCase {
          marking a node unhealthy took three health checks, 8 s apart)",
     assumed: "the simulation assumes that the other replica keeps serving, and the replacement pod does not become \
               Ready during this time",
-    scenario: LOCAL,
+    scenario: LOCAL_TRAFFIC_SCENARIO,
     variants: &[Variant {
         name: "2020",
         overrides: &[
@@ -84,12 +84,12 @@ pub(super) static GOOGLE: PublicCase = PublicCase {
         ],
     }],
     seeds: 10,
-    figures,
-    judge: |samples| about(&samples[0], EXPOSED, (17.0, 17.0), "of connection failures"),
+    figures: metrics,
+    judge: |samples| judge_within_factor_two(&samples[0], AT_RISK_INDEX, (17.0, 17.0), "of connection failures"),
 };
 
 /// Node drains behind an Azure Standard Load Balancer.
-pub(super) static AZURE: PublicCase = PublicCase {
+pub(super) static AZURE_CASE: PublicCase = PublicCase {
     name: "azure-local",
     about: "All worker nodes are drained one at a time behind an Azure Standard Load Balancer, with \
          externalTrafficPolicy: Local",
@@ -97,7 +97,7 @@ pub(super) static AZURE: PublicCase = PublicCase {
     source: "kubernetes issue 108112",
     assumed: "the simulation assumes three worker nodes and two replicas, with a pod rescheduled each time its node is \
          drained",
-    scenario: LOCAL,
+    scenario: LOCAL_TRAFFIC_SCENARIO,
     variants: &[Variant {
         name: "plain",
         overrides: &[
@@ -110,18 +110,18 @@ pub(super) static AZURE: PublicCase = PublicCase {
         ],
     }],
     seeds: 10,
-    figures,
-    judge: |samples| about(&samples[0], MISSED, (13.0, 13.0), "of failed requests"),
+    figures: metrics,
+    judge: |samples| judge_within_factor_two(&samples[0], CLIENT_FAILURES_INDEX, (13.0, 13.0), "of failed requests"),
 };
 
-const LOST: usize = 0;
-const EXPOSED: usize = 1;
-const OUTAGE: usize = 2;
-const MISSED: usize = 3;
+const LOST_INDEX: usize = 0;
+const AT_RISK_INDEX: usize = 1;
+const OUTAGE_INDEX: usize = 2;
+const CLIENT_FAILURES_INDEX: usize = 3;
 
 /// Returns the requests lost, the seconds at risk of dropping requests, the longest total outage in seconds, and the
 /// failures that a client sending one request per second would count.
-fn figures(finished: &Finished) -> Vec<f64> {
+fn metrics(finished: &Finished) -> Vec<f64> {
     let requests = &finished.outcome.requests;
     let missed = requests.lost as f64 / requests.sent.max(1) as f64 * finished.outcome.sim_seconds;
     vec![requests.lost as f64, requests.exposed_s, requests.longest_outage_s, missed]
@@ -129,25 +129,25 @@ fn figures(finished: &Finished) -> Vec<f64> {
 
 /// Passes if every run with the shorter preStop hook (the first variant) loses requests, and no run with the longer
 /// hook does.
-fn long_enough(samples: &[Sample]) -> Judged {
+fn judge_prestop_length(samples: &[Sample]) -> Judged {
     let (short, long) = (&samples[0], &samples[1]);
     Judged {
         simulated: format!(
             "with a {} preStop hook, {:.0} requests are lost over {:.0} s (medians); with a {} hook, {:.0} are lost \
              across all runs",
             short.variant,
-            short.median(LOST),
-            short.median(EXPOSED),
+            short.median(LOST_INDEX),
+            short.median(AT_RISK_INDEX),
             long.variant,
-            long.total(LOST)
+            long.total(LOST_INDEX)
         ),
-        fits: short.above(LOST, 0.0) == short.runs.len() && long.total(LOST) == 0.0,
+        fits: short.count_above(LOST_INDEX, 0.0) == short.runs.len() && long.total(LOST_INDEX) == 0.0,
         why: "every run loses requests with the shorter preStop hook, and no run does with the longer hook".to_owned(),
     }
 }
 
 /// Passes if the simulated median of `figure` is within a factor of two of the reported range.
-fn about(sample: &Sample, figure: usize, (least, most): (f64, f64), what: &str) -> Judged {
+fn judge_within_factor_two(sample: &Sample, figure: usize, (least, most): (f64, f64), what: &str) -> Judged {
     let median = sample.median(figure);
     Judged {
         simulated: format!("{median:.0} s {what} (median)"),
@@ -163,10 +163,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn twice_as_long_still_fits_and_longer_does_not() {
+    fn a_median_twice_the_reported_value_passes_and_a_larger_one_fails() {
         let sample = |value| Sample { variant: "plain", runs: vec![vec![value]] };
-        assert!(about(&sample(26.0), LOST, (13.0, 13.0), "").fits);
-        assert!(!about(&sample(27.0), LOST, (13.0, 13.0), "").fits);
-        assert!(!about(&sample(6.0), LOST, (13.0, 13.0), "").fits);
+        assert!(judge_within_factor_two(&sample(26.0), LOST_INDEX, (13.0, 13.0), "").fits);
+        assert!(!judge_within_factor_two(&sample(27.0), LOST_INDEX, (13.0, 13.0), "").fits);
+        assert!(!judge_within_factor_two(&sample(6.0), LOST_INDEX, (13.0, 13.0), "").fits);
     }
 }

@@ -1,15 +1,15 @@
 //! Reproduces a published incident: an operator cordons every ingress node without draining it.
 
-use super::history::{last, records};
+use super::trace_search::{last_event_secs, records};
 use super::{Judged, PublicCase, Sample, Variant};
 use crate::sim::Finished;
 use crate::world::messages::fact::{Fact, Loss};
 
 /// Maximum seconds from the last cordon until the load balancer has no targets: the service controller's next node sync
 /// (100 s), deregistration (5 s) and a 5 s margin for operations in flight.
-const LATEST: f64 = 110.0;
+const MAX_SECS_TO_OUTAGE: f64 = 110.0;
 /// The outage must last until the end of the run, with this tolerance in seconds.
-const MARGIN: f64 = 1.0;
+const TOLERANCE_SECS: f64 = 1.0;
 
 /// Cordoning all ingress nodes causes an outage on Kubernetes 1.18, but not on 1.19.
 pub(super) static CASE: PublicCase = PublicCase {
@@ -27,15 +27,15 @@ pub(super) static CASE: PublicCase = PublicCase {
         Variant { name: "1.19", overrides: &["cluster.version.from=\"1.19.4\"", "cluster.version.to=\"1.19.4\""] },
     ],
     seeds: 10,
-    figures,
+    figures: metrics,
     judge,
 };
 
 /// Returns the seconds from the last cordon to the first request lost for lack of a target, the seconds from then to
 /// the end of the run, the longest outage in seconds, and the number of requests lost.
-fn figures(finished: &Finished) -> Vec<f64> {
+fn metrics(finished: &Finished) -> Vec<f64> {
     let requests = &finished.outcome.requests;
-    let cordoned = last(finished, |fact| matches!(fact, Fact::NodeCordoned { unschedulable: true, .. }));
+    let cordoned = last_event_secs(finished, |fact| matches!(fact, Fact::NodeCordoned { unschedulable: true, .. }));
     // Count only losses with no target. In-flight requests are also cut when a single node is deregistered, even if
     // other nodes remain.
     let unserved = records(finished).iter().filter_map(|record| match record.fact {
@@ -51,7 +51,7 @@ fn judge(samples: &[Sample]) -> Judged {
     let (old, new) = (&samples[0], &samples[1]);
     let (soonest, latest) = old.range(0);
     let pairs = old.runs.iter().map(|run| (run[1], run[2]));
-    let whole = pairs.fold(true, |whole, (left, outage)| whole && outage >= left - MARGIN);
+    let whole = pairs.fold(true, |whole, (left, outage)| whole && outage >= left - TOLERANCE_SECS);
     Judged {
         simulated: format!(
             "1.18: all requests fail, starting {soonest:.0} to {latest:.0} s after the last cordon and lasting {:.1} \
@@ -59,13 +59,13 @@ fn judge(samples: &[Sample]) -> Judged {
             old.median(2) / 60.0,
             new.total(3)
         ),
-        fits: old.all_within(0, 0.0, LATEST)
+        fits: old.all_within(0, 0.0, MAX_SECS_TO_OUTAGE)
             && whole
-            && old.above(3, 0.0) == old.runs.len()
+            && old.count_above(3, 0.0) == old.runs.len()
             && new.runs.iter().all(|run| run[3] == 0.0),
         why: format!(
-            "on 1.18, requests start failing within {LATEST:.0} s of the last cordon and none succeeds afterwards; \
-             on 1.19, no request is lost"
+            "on 1.18, requests start failing within {MAX_SECS_TO_OUTAGE:.0} s of the last cordon and none succeeds \
+             afterwards; on 1.19, no request is lost"
         ),
     }
 }

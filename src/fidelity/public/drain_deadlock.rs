@@ -1,13 +1,13 @@
 //! Reproduces a published incident: all workers are cordoned at once, so PodDisruptionBudgets block the drain.
 
-use super::history::records;
-use super::{Judged, PLAIN, PublicCase, Sample};
+use super::trace_search::records;
+use super::{DEFAULT_VARIANTS, Judged, PublicCase, Sample};
 use crate::sim::Finished;
 use crate::sim::outcome::UpgradeResult;
 use crate::world::messages::fact::Fact;
 
 /// Number of worker nodes in the scenario.
-const WORKERS: f64 = 3.0;
+const WORKER_COUNT: f64 = 3.0;
 
 /// The drain deadlocks, and the simulator must report a stall caused by a PodDisruptionBudget.
 pub(super) static CASE: PublicCase = PublicCase {
@@ -21,15 +21,15 @@ pub(super) static CASE: PublicCase = PublicCase {
               nodes at once and evicts pods node by node; in the reported incident, pods were evicted from all nodes \
               concurrently",
     scenario: ("public/drain-deadlock.toml", include_str!("../../../scenarios/public/drain-deadlock.toml")),
-    variants: PLAIN,
+    variants: DEFAULT_VARIANTS,
     seeds: 10,
-    figures,
+    figures: metrics,
     judge,
 };
 
 /// Returns whether the upgrade stalled and whether a PodDisruptionBudget blocked it (each 0 or 1), the number of
 /// cordons, and the minutes until the stall was detected.
-fn figures(finished: &Finished) -> Vec<f64> {
+fn metrics(finished: &Finished) -> Vec<f64> {
     let upgrade = &finished.outcome.upgrade;
     let flag = |so: bool| f64::from(u8::from(so));
     let cordons = records(finished)
@@ -57,7 +57,7 @@ fn judge(samples: &[Sample]) -> Judged {
             sample.total(1),
             sample.median(2)
         ),
-        fits: all(0, 1.0) && all(1, 1.0) && all(2, WORKERS),
+        fits: all(0, 1.0) && all(1, 1.0) && all(2, WORKER_COUNT),
         why: "in every run, a PodDisruptionBudget stalls the drain while all worker nodes are cordoned".to_owned(),
     }
 }

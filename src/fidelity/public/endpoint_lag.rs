@@ -5,7 +5,7 @@ use super::{Judged, PublicCase, Sample, Variant};
 use crate::sim::Finished;
 
 /// Accepted range for the fraction of requests lost without the preStop hook.
-const SHARE: (f64, f64) = (0.001, 0.005);
+const LOST_FRACTION_RANGE: (f64, f64) = (0.001, 0.005);
 
 /// A rolling update loses about 0.25% of requests without a preStop hook, and none with one.
 pub(super) static CASE: PublicCase = PublicCase {
@@ -24,18 +24,18 @@ pub(super) static CASE: PublicCase = PublicCase {
         Variant { name: "preStop 5 s", overrides: &["app.web.pre_stop=\"5s\""] },
     ],
     seeds: 20,
-    figures,
+    figures: metrics,
     judge,
 };
 
 /// Returns the numbers of requests sent and lost.
-fn figures(finished: &Finished) -> Vec<f64> {
+fn metrics(finished: &Finished) -> Vec<f64> {
     vec![finished.outcome.requests.sent as f64, finished.outcome.requests.lost as f64]
 }
 
 fn judge(samples: &[Sample]) -> Judged {
     let (without, with) = (&samples[0], &samples[1]);
-    let (share, (low, high)) = (without.total(1) / without.total(0), SHARE);
+    let (share, (low, high)) = (without.total(1) / without.total(0), LOST_FRACTION_RANGE);
     let (least, most) = without.range(1);
     Judged {
         simulated: format!(

@@ -1,15 +1,15 @@
 //! Reproduces a published measurement: two replicas that serve 3,800 requests/s over keep-alive connections are
 //! replaced in turn. The process exits immediately on SIGTERM.
 
-use super::history::records;
-use super::{Judged, PLAIN, PublicCase, Sample};
+use super::trace_search::records;
+use super::{DEFAULT_VARIANTS, Judged, PublicCase, Sample};
 use crate::sim::Finished;
 use crate::world::messages::fact::{Fact, Loss};
 
 /// Accepted range for the fraction of requests that fail with a connection reset.
-const SHARE: (f64, f64) = (0.000_1, 0.000_5);
+const RESET_FRACTION_RANGE: (f64, f64) = (0.000_1, 0.000_5);
 /// Connections per pod, inferred from the reported resets, and the factor by which simulated resets may differ.
-const CONNECTIONS: (f64, f64) = (52.0, 2.0);
+const CONNECTIONS_PER_POD: (f64, f64) = (52.0, 2.0);
 
 /// Exiting immediately on SIGTERM resets about 52 keep-alive connections per pod.
 pub(super) static CASE: PublicCase = PublicCase {
@@ -21,14 +21,14 @@ pub(super) static CASE: PublicCase = PublicCase {
     assumed: "the published test used 104 closed-loop connections (27 ms latency), but the simulated load is \
               open-loop, so the second pod to terminate holds more than half of the connections",
     scenario: ("public/keep-alive-exit.toml", include_str!("../../../scenarios/public/keep-alive-exit.toml")),
-    variants: PLAIN,
+    variants: DEFAULT_VARIANTS,
     seeds: 20,
-    figures,
+    figures: metrics,
     judge,
 };
 
 /// Returns the numbers of requests sent, reset and refused, and the number of pods terminated.
-fn figures(finished: &Finished) -> Vec<f64> {
+fn metrics(finished: &Finished) -> Vec<f64> {
     let requests = &finished.outcome.requests;
     let lost = |loss: Loss| requests.by_cause.get(loss.name()).copied().unwrap_or(0) as f64;
     let gone = records(finished).iter().filter(|record| matches!(record.fact, Fact::PodTerminating { .. })).count();
@@ -39,7 +39,7 @@ fn judge(samples: &[Sample]) -> Judged {
     let sample = &samples[0];
     let share = sample.total(1) / sample.total(0);
     let each = sample.total(1) / sample.total(3);
-    let ((low, high), (connections, factor)) = (SHARE, CONNECTIONS);
+    let ((low, high), (connections, factor)) = (RESET_FRACTION_RANGE, CONNECTIONS_PER_POD);
     Judged {
         simulated: format!(
             "{:.0} connection resets (median) in {:.0} requests ({:.4}%), {each:.0} per terminated pod; another \

@@ -10,13 +10,13 @@ mod cordon_ingress;
 mod drain_deadlock;
 mod drain_table;
 mod endpoint_lag;
-mod history;
 mod keep_alive_exit;
 mod node_loss;
 mod pinned_master;
 mod prestop_grace;
 mod sample;
 mod sandbox_crash;
+mod trace_search;
 
 use std::sync::atomic::AtomicBool;
 
@@ -27,27 +27,27 @@ pub use sample::Sample;
 
 /// All published reports that the simulator is checked against, in report order.
 pub static PUBLIC: &[&PublicCase] = &[
-    &node_loss::BY_TIMEOUT,
-    &node_loss::BY_TAINT,
-    &node_loss::BY_TAINT_1_32,
+    &node_loss::TIMEOUT_EVICTION_CASE,
+    &node_loss::TAINT_EVICTION_CASE,
+    &node_loss::TAINT_EVICTION_1_32_CASE,
     &sandbox_crash::CASE,
     &keep_alive_exit::CASE,
     &endpoint_lag::CASE,
     &prestop_grace::CASE,
     &pinned_master::CASE,
     &cordon_ingress::CASE,
-    &cloud_balancers::ALB,
-    &cloud_balancers::NLB,
-    &cloud_balancers::GOOGLE,
-    &cloud_balancers::GOOGLE_HTTP,
-    &cloud_balancers::AZURE,
+    &cloud_balancers::ALB_CASE,
+    &cloud_balancers::NLB_CASE,
+    &cloud_balancers::GOOGLE_PASSTHROUGH_CASE,
+    &cloud_balancers::GOOGLE_HTTP_CASE,
+    &cloud_balancers::AZURE_CASE,
     &drain_deadlock::CASE,
-    &drain_table::ONE_REPLICA,
-    &drain_table::NO_PRESTOP,
-    &drain_table::PRESTOP,
-    &api_cut::LONG_LEASE,
-    &api_cut::DEFAULT_LEASE,
-    &api_cut::CLIENTS_ONLY,
+    &drain_table::ONE_REPLICA_CASE,
+    &drain_table::NO_PRESTOP_CASE,
+    &drain_table::PRESTOP_CASE,
+    &api_cut::LONG_LEASE_CASE,
+    &api_cut::DEFAULT_LEASE_CASE,
+    &api_cut::CLIENTS_ONLY_CASE,
 ];
 
 /// A published measurement, and how to reproduce it in the simulator.
@@ -146,14 +146,14 @@ impl PublicCase {
 }
 
 /// The variant list for a published report whose scenario runs unmodified.
-const PLAIN: &[Variant] = &[Variant { name: "plain", overrides: &[] }];
+const DEFAULT_VARIANTS: &[Variant] = &[Variant { name: "plain", overrides: &[] }];
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn names_are_unique_and_nothing_is_left_unsaid() {
+    fn case_names_are_unique_and_every_case_is_fully_described() {
         for (index, case) in PUBLIC.iter().enumerate() {
             assert!(PUBLIC[..index].iter().all(|other| other.name != case.name), "{}", case.name);
             for text in [case.about, case.expected, case.source] {
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn no_judge_accepts_runs_in_which_nothing_happened() {
+    fn no_case_passes_on_runs_in_which_nothing_happened() {
         for case in PUBLIC {
             let idle = |variant: &Variant| Sample { variant: variant.name, runs: vec![vec![0.0; 8]; 4] };
             let samples: Vec<Sample> = case.variants.iter().map(idle).collect();

@@ -1,35 +1,35 @@
 //! Reproduces published reports in which the node that runs the only replica loses power. The pod is evicted by timeout
 //! up to Kubernetes 1.12, by taint from 1.13, and ten seconds later from 1.32.
 
-use super::history::{first, is_of, struck};
-use super::{Judged, PLAIN, PublicCase, Sample, Variant};
+use super::trace_search::{belongs_to_workload, first_event_secs, first_fault_secs};
+use super::{DEFAULT_VARIANTS, Judged, PublicCase, Sample, Variant};
 use crate::sim::Finished;
 use crate::world::messages::fact::Fact;
 
 const SCENARIO: (&str, &str) = ("public/node-loss.toml", include_str!("../../../scenarios/public/node-loss.toml"));
 const SOURCE: &str = "Vayghan et al., arXiv 1901.04946, node failure with the default configuration (outage 300.852 s)";
-const ASSUMED: &str = "the simulation assumes that the replacement pod's image is already on its node and that its \
-                       process starts listening within 2 s";
+const ASSUMPTION_NOTE: &str = "the simulation assumes that the replacement pod's image is already on its node and that \
+                       its process starts listening within 2 s";
 /// Fraction by which each run's outage may fall outside the expected range.
 const TOLERANCE: f64 = 0.05;
 
 /// Eviction after `--pod-eviction-timeout`, up to Kubernetes 1.12.
-pub(super) static BY_TIMEOUT: PublicCase = PublicCase {
+pub(super) static TIMEOUT_EVICTION_CASE: PublicCase = PublicCase {
     name: "node-loss-timeout",
     about: "The node that runs the only replica loses power, and the pod is evicted after --pod-eviction-timeout \
          (Kubernetes 1.12)",
     expected: "a 300.9 s outage after a node fails: 5 min from its last heartbeat until eviction, plus pod startup",
     source: SOURCE,
-    assumed: ASSUMED,
+    assumed: ASSUMPTION_NOTE,
     scenario: SCENARIO,
-    variants: PLAIN,
+    variants: DEFAULT_VARIANTS,
     seeds: 20,
-    figures,
+    figures: metrics,
     judge: |samples| judge(samples, 300.9, 300.9),
 };
 
 /// Taint-based eviction, from Kubernetes 1.13.
-pub(super) static BY_TAINT: PublicCase = PublicCase {
+pub(super) static TAINT_EVICTION_CASE: PublicCase = PublicCase {
     name: "node-loss-taint",
     about: "The node that runs the only replica loses power, and a NoExecute taint evicts the pod when its toleration \
          expires (Kubernetes 1.31)",
@@ -41,11 +41,11 @@ pub(super) static BY_TAINT: PublicCase = PublicCase {
         overrides: &["cluster.version.from=\"1.31.2\"", "cluster.version.to=\"1.31.2\""],
     }],
     judge: |samples| judge(samples, 340.0, 350.0),
-    ..BY_TIMEOUT
+    ..TIMEOUT_EVICTION_CASE
 };
 
 /// Taint-based eviction with the 50 s node monitor grace period of Kubernetes 1.32 and later.
-pub(super) static BY_TAINT_1_32: PublicCase = PublicCase {
+pub(super) static TAINT_EVICTION_1_32_CASE: PublicCase = PublicCase {
     name: "node-loss-taint-1.32",
     about: "The node that runs the only replica loses power, with the longer node monitor grace period of \
          Kubernetes 1.32",
@@ -57,17 +57,17 @@ pub(super) static BY_TAINT_1_32: PublicCase = PublicCase {
         overrides: &["cluster.version.from=\"1.32.2\"", "cluster.version.to=\"1.32.2\""],
     }],
     judge: |samples| judge(samples, 350.0, 360.0),
-    ..BY_TIMEOUT
+    ..TIMEOUT_EVICTION_CASE
 };
 
 /// Returns the seconds from the power loss until a replacement pod is Ready.
-fn figures(finished: &Finished) -> Vec<f64> {
+fn metrics(finished: &Finished) -> Vec<f64> {
     let Some(trace) = &finished.trace else { return vec![f64::NAN] };
-    let from = struck(finished);
-    let back = first(
+    let from = first_fault_secs(finished);
+    let back = first_event_secs(
         finished,
         from,
-        |fact| matches!(fact, Fact::PodReady { pod, ready: true } if is_of(trace, *pod, "video")),
+        |fact| matches!(fact, Fact::PodReady { pod, ready: true } if belongs_to_workload(trace, *pod, "video")),
     );
     vec![back - from]
 }

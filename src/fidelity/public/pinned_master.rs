@@ -3,18 +3,18 @@
 
 use std::collections::BTreeSet;
 
-use super::history::{last, records, struck};
-use super::{Judged, PLAIN, PublicCase, Sample};
+use super::trace_search::{first_fault_secs, last_event_secs, records};
+use super::{DEFAULT_VARIANTS, Judged, PublicCase, Sample};
 use crate::sim::Finished;
 use crate::world::messages::fact::Fact;
 use crate::world::store::NodeReady;
 
 /// Number of worker nodes in the scenario.
-const WORKERS: f64 = 30.0;
+const WORKER_COUNT: f64 = 30.0;
 /// Accepted range for the fraction of workers that become NotReady, averaged over all runs.
-const SHARE: (f64, f64) = (0.2, 0.45);
+const NOT_READY_FRACTION_RANGE: (f64, f64) = (0.2, 0.45);
 /// Accepted range for the minutes until the last worker is Ready again.
-const BACK: (f64, f64) = (13.0, 17.0);
+const RECOVERY_MINUTES_RANGE: (f64, f64) = (13.0, 17.0);
 
 /// When one of three API servers hangs, about a third of the workers are NotReady for about 15 minutes.
 pub(super) static CASE: PublicCase = PublicCase {
@@ -26,23 +26,23 @@ pub(super) static CASE: PublicCase = PublicCase {
     source: "kubernetes-incubator/kube-aws issue 598, kubernetes PR 52176, kubernetes/kops issue 4946",
     assumed: "",
     scenario: ("public/pinned-master.toml", include_str!("../../../scenarios/public/pinned-master.toml")),
-    variants: PLAIN,
+    variants: DEFAULT_VARIANTS,
     seeds: 20,
-    figures,
+    figures: metrics,
     judge,
 };
 
 /// Returns the fraction of workers that became NotReady, and the minutes from the fault until the last worker was Ready
 /// again.
-fn figures(finished: &Finished) -> Vec<f64> {
+fn metrics(finished: &Finished) -> Vec<f64> {
     let Some(trace) = &finished.trace else { return vec![f64::NAN, f64::NAN] };
     let lost = records(finished).iter().filter_map(|record| match record.fact {
         Fact::NodeReadyIs { node, ready: NodeReady::Unknown } if trace.names.master_of[node].is_none() => Some(node),
         _ => None,
     });
     let lost: BTreeSet<_> = lost.collect();
-    let back = last(finished, |fact| matches!(fact, Fact::NodeReadyIs { ready: NodeReady::True, .. }));
-    vec![lost.len() as f64 / WORKERS, (back - struck(finished)) / 60.0]
+    let back = last_event_secs(finished, |fact| matches!(fact, Fact::NodeReadyIs { ready: NodeReady::True, .. }));
+    vec![lost.len() as f64 / WORKER_COUNT, (back - first_fault_secs(finished)) / 60.0]
 }
 
 fn judge(samples: &[Sample]) -> Judged {
@@ -57,14 +57,15 @@ fn judge(samples: &[Sample]) -> Judged {
             least * 100.0,
             most * 100.0
         ),
-        fits: (SHARE.0..=SHARE.1).contains(&share) && sample.all_within(1, BACK.0, BACK.1),
+        fits: (NOT_READY_FRACTION_RANGE.0..=NOT_READY_FRACTION_RANGE.1).contains(&share)
+            && sample.all_within(1, RECOVERY_MINUTES_RANGE.0, RECOVERY_MINUTES_RANGE.1),
         why: format!(
             "on average {:.0} to {:.0}% of worker nodes become NotReady, and in every run they recover after {:.0} \
              to {:.0} min",
-            SHARE.0 * 100.0,
-            SHARE.1 * 100.0,
-            BACK.0,
-            BACK.1
+            NOT_READY_FRACTION_RANGE.0 * 100.0,
+            NOT_READY_FRACTION_RANGE.1 * 100.0,
+            RECOVERY_MINUTES_RANGE.0,
+            RECOVERY_MINUTES_RANGE.1
         ),
     }
 }

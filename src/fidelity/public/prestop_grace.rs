@@ -20,12 +20,12 @@ pub(super) static CASE: PublicCase = PublicCase {
         Variant { name: "grace 50 s", overrides: &[] },
     ],
     seeds: 20,
-    figures,
+    figures: metrics,
     judge,
 };
 
 /// Returns the numbers of requests sent and lost.
-fn figures(finished: &Finished) -> Vec<f64> {
+fn metrics(finished: &Finished) -> Vec<f64> {
     vec![finished.outcome.requests.sent as f64, finished.outcome.requests.lost as f64]
 }
 
@@ -37,7 +37,7 @@ fn judge(samples: &[Sample]) -> Judged {
              50 s, {:.0} of {:.0} are lost",
             short.total(1),
             short.total(0),
-            short.above(1, 0.0),
+            short.count_above(1, 0.0),
             short.runs.len(),
             long.total(1),
             long.total(0)

@@ -11,7 +11,7 @@ pub struct Sample {
 
 impl Sample {
     /// Returns the finite values of the figure at this index across all runs, in ascending order.
-    pub(super) fn sorted(&self, figure: usize) -> Vec<f64> {
+    pub(super) fn sorted_values(&self, figure: usize) -> Vec<f64> {
         let mut values: Vec<f64> = self.runs.iter().filter_map(|run| run.get(figure).copied()).collect();
         values.retain(|value| value.is_finite());
         values.sort_by(f64::total_cmp);
@@ -20,32 +20,32 @@ impl Sample {
 
     /// Returns the figure's median (the lower middle value for an even count), or NaN if there are no values.
     pub(super) fn median(&self, figure: usize) -> f64 {
-        let values = self.sorted(figure);
+        let values = self.sorted_values(figure);
         let middle = values.len().saturating_sub(1) / 2;
         values.get(middle).copied().unwrap_or(f64::NAN)
     }
 
     /// Returns the figure's minimum and maximum, or NaNs if there are no values.
     pub(super) fn range(&self, figure: usize) -> (f64, f64) {
-        let values = self.sorted(figure);
+        let values = self.sorted_values(figure);
         let end = |value: Option<&f64>| value.copied().unwrap_or(f64::NAN);
         (end(values.first()), end(values.last()))
     }
 
     /// Returns the sum of the figure's finite values over all runs.
     pub(super) fn total(&self, figure: usize) -> f64 {
-        self.sorted(figure).iter().sum()
+        self.sorted_values(figure).iter().sum()
     }
 
     /// Returns whether there is at least one run, and every run has the figure within `low..=high`.
     pub(super) fn all_within(&self, figure: usize, low: f64, high: f64) -> bool {
-        let values = self.sorted(figure);
+        let values = self.sorted_values(figure);
         values.len() == self.runs.len() && !values.is_empty() && values.iter().all(|v| (low..=high).contains(v))
     }
 
     /// Returns the number of runs in which the figure exceeds `bound`.
-    pub(super) fn above(&self, figure: usize, bound: f64) -> usize {
-        self.sorted(figure).iter().filter(|value| **value > bound).count()
+    pub(super) fn count_above(&self, figure: usize, bound: f64) -> usize {
+        self.sorted_values(figure).iter().filter(|value| **value > bound).count()
     }
 }
 
@@ -54,12 +54,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_never_happened_is_no_value_and_never_within_bounds() {
+    fn an_event_that_never_occurred_has_no_value_and_is_never_within_bounds() {
         let runs = vec![vec![3.0], vec![f64::NAN], vec![1.0], vec![2.0]];
         let sample = Sample { variant: "a", runs };
         assert_eq!((sample.median(0), sample.range(0), sample.total(0)), (2.0, (1.0, 3.0), 6.0));
         assert!(!sample.all_within(0, 0.0, 9.0));
-        assert_eq!(sample.above(0, 1.5), 2);
+        assert_eq!(sample.count_above(0, 1.5), 2);
         assert!(Sample::default().median(0).is_nan() && !Sample::default().all_within(0, 0.0, 1.0));
     }
 }

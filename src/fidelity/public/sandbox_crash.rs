@@ -1,12 +1,12 @@
 //! Reproduces a published report: a pod's sandbox crashes, and its process ignores SIGTERM.
 
-use super::history::{first, struck};
-use super::{Judged, PLAIN, PublicCase, Sample};
+use super::trace_search::{first_event_secs, first_fault_secs};
+use super::{DEFAULT_VARIANTS, Judged, PublicCase, Sample};
 use crate::sim::Finished;
 use crate::world::messages::fact::Fact;
 
 /// The reported outage and the deviation allowed in each run, both in seconds.
-const MEASURED: (f64, f64) = (32.0, 3.0);
+const REPORTED_OUTAGE_SECS: (f64, f64) = (32.0, 3.0);
 
 /// A sandbox crash causes a 32 s outage, most of it the termination grace period.
 pub(super) static CASE: PublicCase = PublicCase {
@@ -19,22 +19,22 @@ pub(super) static CASE: PublicCase = PublicCase {
     assumed: "the simulation assumes that the process ignores SIGTERM, as the length of the reported outage suggests, \
               and that its image is already on the node",
     scenario: ("public/sandbox-crash.toml", include_str!("../../../scenarios/public/sandbox-crash.toml")),
-    variants: PLAIN,
+    variants: DEFAULT_VARIANTS,
     seeds: 20,
-    figures,
+    figures: metrics,
     judge,
 };
 
 /// Returns the seconds from the crash until the pod becomes unready, and until it is Ready again.
-fn figures(finished: &Finished) -> Vec<f64> {
-    let from = struck(finished);
-    let unready = first(finished, from, |fact| matches!(fact, Fact::PodReady { ready: false, .. }));
-    let ready = first(finished, unready, |fact| matches!(fact, Fact::PodReady { ready: true, .. }));
+fn metrics(finished: &Finished) -> Vec<f64> {
+    let from = first_fault_secs(finished);
+    let unready = first_event_secs(finished, from, |fact| matches!(fact, Fact::PodReady { ready: false, .. }));
+    let ready = first_event_secs(finished, unready, |fact| matches!(fact, Fact::PodReady { ready: true, .. }));
     vec![unready - from, ready - from]
 }
 
 fn judge(samples: &[Sample]) -> Judged {
-    let (sample, (measured, off)) = (&samples[0], MEASURED);
+    let (sample, (measured, off)) = (&samples[0], REPORTED_OUTAGE_SECS);
     let (low, high) = sample.range(1);
     Judged {
         simulated: format!(

@@ -4,50 +4,50 @@
 
 use super::App;
 use super::clouds::Cloud;
-use super::lookup::Lookup;
+use super::lookup::ObjectIndex;
 use super::services::Service;
-use crate::import::node::{At, Spot};
 use crate::import::objects::Object;
-use crate::import::sheet::{Known, Origin, Table, quoted, seconds};
+use crate::import::tables::{Origin, Sourced, Table, toml_seconds, toml_string};
+use crate::import::tree::{Location, YamlRef};
 
-pub(in crate::import) const AWS: &str = "service.beta.kubernetes.io/aws-load-balancer-";
-pub(in crate::import) const AZURE: &str = "service.beta.kubernetes.io/azure-load-balancer-";
-pub(in crate::import) const ALB: &str = "alb.ingress.kubernetes.io/";
+pub(in crate::import) const AWS_PREFIX: &str = "service.beta.kubernetes.io/aws-load-balancer-";
+pub(in crate::import) const AZURE_PREFIX: &str = "service.beta.kubernetes.io/azure-load-balancer-";
+pub(in crate::import) const ALB_PREFIX: &str = "alb.ingress.kubernetes.io/";
 /// Prefixes of the Service annotations that only one cloud understands.
-const ANNOTATIONS: [(&str, Cloud); 5] = [
-    (AWS, Cloud::Aws),
-    (AZURE, Cloud::Azure),
+const CLOUD_ANNOTATION_PREFIXES: [(&str, Cloud); 5] = [
+    (AWS_PREFIX, Cloud::Aws),
+    (AZURE_PREFIX, Cloud::Azure),
     ("networking.gke.io/load-balancer-type", Cloud::Google),
     ("cloud.google.com/load-balancer-type", Cloud::Google),
     ("cloud.google.com/l4-rbs", Cloud::Google),
 ];
 /// Namespace labels that make the AWS Load Balancer Controller and EKS Auto Mode inject readiness gates. Source of the
 /// first label: aws-load-balancer-controller `docs/deploy/pod_readiness_gate.md`.
-pub(in crate::import) const GATE_LABELS: [&str; 2] =
+pub(in crate::import) const READINESS_GATE_LABELS: [&str; 2] =
     ["elbv2.k8s.aws/pod-readiness-gate-inject", "eks.amazonaws.com/pod-readiness-gate-inject"];
 /// The draining timeout of a Classic ELB that enables draining without setting one, in seconds; AWS's default.
-const ELB_DRAINING: u64 = 300;
+const ELB_DRAINING_SECONDS: u64 = 300;
 
 /// The health check keys of `load_balancer`. The per-cloud arrays below name the matching settings in the same order.
 pub(in crate::import) const CHECK_KEYS: [&str; 4] = ["interval", "timeout", "unhealthy_threshold", "healthy_threshold"];
 /// The health check annotations of an AWS Service. Source: cloud-provider-aws `pkg/providers/v1/aws.go`.
-pub(in crate::import) const AWS_CHECKS: [&str; 4] =
+pub(in crate::import) const AWS_HEALTH_CHECKS: [&str; 4] =
     ["healthcheck-interval", "healthcheck-timeout", "healthcheck-unhealthy-threshold", "healthcheck-healthy-threshold"];
 /// The health check annotations of an ALB Ingress. Source: aws-load-balancer-controller
 /// `docs/guide/ingress/annotations.md`.
-pub(in crate::import) const ALB_CHECKS: [&str; 4] = [
+pub(in crate::import) const ALB_HEALTH_CHECKS: [&str; 4] = [
     "healthcheck-interval-seconds",
     "healthcheck-timeout-seconds",
     "unhealthy-threshold-count",
     "healthy-threshold-count",
 ];
 /// Fields of a BackendConfig's `healthCheck`.
-pub(in crate::import) const GOOGLE_CHECKS: [&str; 4] =
+pub(in crate::import) const GOOGLE_HEALTH_CHECKS: [&str; 4] =
     ["checkIntervalSec", "timeoutSec", "unhealthyThreshold", "healthyThreshold"];
 
 /// The target type of a load balancer, ordered by how likely it is to send requests to a terminating pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Targets {
+enum TargetType {
     Unknown,
     Nodes,
     Pods,
@@ -55,199 +55,212 @@ enum Targets {
 
 /// A load balancer in front of a workload.
 #[derive(Clone, Debug)]
-pub(super) struct Balancer {
+pub(super) struct LoadBalancer {
     preset: &'static str,
-    targets: Targets,
+    targets: TargetType,
     /// The location of the Service or route that creates the load balancer.
-    spot: Spot,
+    spot: Location,
     /// The TOML lines that the load balancer adds to the workload's scenario table.
     table: Table,
 }
 
-impl Balancer {
-    fn new(preset: &'static str, targets: Targets, origin: Origin, spot: Spot) -> Balancer {
+impl LoadBalancer {
+    fn new(preset: &'static str, targets: TargetType, origin: Origin, spot: Location) -> LoadBalancer {
         let mut table = Table::default();
-        let service = if targets == Targets::Unknown { origin.clone() } else { Origin::Taken(spot) };
-        table.row("service", quoted("LoadBalancer"), service);
-        table.row("load_balancer.preset", quoted(preset), origin);
-        Balancer { preset, targets, spot, table }
+        let service = if targets == TargetType::Unknown { origin.clone() } else { Origin::Taken(spot) };
+        table.add_row("service", toml_string("LoadBalancer"), service);
+        table.add_row("load_balancer.preset", toml_string(preset), origin);
+        LoadBalancer { preset, targets, spot, table }
     }
 
     /// Creates a load balancer of unknown type, which is assumed to exist for `reason`.
-    pub(super) fn generic(reason: &str, spot: Spot) -> Balancer {
-        Balancer::new("generic", Targets::Unknown, Origin::guess(reason), spot)
+    pub(super) fn generic(reason: &str, spot: Location) -> LoadBalancer {
+        LoadBalancer::new("generic", TargetType::Unknown, Origin::assumed(reason), spot)
     }
 
     /// The load balancer of a Service of type LoadBalancer or NodePort.
-    pub(super) fn of_service(service: &Service<'_>, cloud: Option<&Known<Cloud>>) -> Balancer {
+    pub(super) fn of_service(service: &Service<'_>, cloud: Option<&Sourced<Cloud>>) -> LoadBalancer {
         let object = &service.object;
-        let spot = object.at.get("spec.type").unwrap_or(object.at).spot();
-        let is_local = local_policy(service).is_some();
-        let mut balancer = match cloud_of(object, cloud) {
-            _ if service.kind() == "NodePort" => {
-                Balancer::generic("external clients reach this NodePort Service through a load balancer", spot)
+        let spot = object.at.get("spec.type").unwrap_or(object.at).location();
+        let is_local = local_traffic_policy(service).is_some();
+        let mut balancer = match cloud_of_service(object, cloud) {
+            _ if service.service_type() == "NodePort" => {
+                LoadBalancer::generic("external clients reach this NodePort Service through a load balancer", spot)
             }
-            None => Balancer::generic("the input does not show which load balancer implements this Service", spot),
-            Some(cloud @ Known { value: Cloud::Aws | Cloud::AwsAutoMode, .. }) => Balancer::aws(service, cloud, spot),
-            Some(Known { value: Cloud::Google, origin }) => {
-                Balancer::new(if is_local { "google-local" } else { "google" }, Targets::Nodes, origin, spot)
+            None => LoadBalancer::generic("the input does not show which load balancer implements this Service", spot),
+            Some(cloud @ Sourced { value: Cloud::Aws | Cloud::AwsAutoMode, .. }) => {
+                LoadBalancer::aws(service, cloud, spot)
             }
-            Some(Known { value: Cloud::Azure, origin }) => {
-                let mut balancer = Balancer::new("azure", Targets::Nodes, origin, spot);
-                let probes = annotation(object, AZURE, "health-probe-num-of-probe");
-                balancer.checks([annotation(object, AZURE, "health-probe-interval"), None, probes, probes]);
+            Some(Sourced { value: Cloud::Google, origin }) => {
+                LoadBalancer::new(if is_local { "google-local" } else { "google" }, TargetType::Nodes, origin, spot)
+            }
+            Some(Sourced { value: Cloud::Azure, origin }) => {
+                let mut balancer = LoadBalancer::new("azure", TargetType::Nodes, origin, spot);
+                let probes = annotation(object, AZURE_PREFIX, "health-probe-num-of-probe");
+                balancer.set_health_checks([
+                    annotation(object, AZURE_PREFIX, "health-probe-interval"),
+                    None,
+                    probes,
+                    probes,
+                ]);
                 balancer
             }
         };
-        balancer.policy(service);
+        balancer.apply_traffic_policy(service);
         balancer
     }
 
     /// The Classic ELB or NLB of a Service. Sources: cloud-provider-aws `pkg/providers/v1/aws.go`;
     /// aws-load-balancer-controller `pkg/service`.
-    fn aws(service: &Service<'_>, cloud: Known<Cloud>, spot: Spot) -> Balancer {
-        let find = |name: &str| annotation(&service.object, AWS, name);
+    fn aws(service: &Service<'_>, cloud: Sourced<Cloud>, spot: Location) -> LoadBalancer {
+        let find = |name: &str| annotation(&service.object, AWS_PREFIX, name);
         let (class, kind) = (service.object.at.get("spec.loadBalancerClass"), find("type"));
-        let kind_text = kind.and_then(At::text);
+        let kind_text = kind.and_then(YamlRef::text);
         let auto_mode = cloud.value == Cloud::AwsAutoMode;
         let by_controller = auto_mode || class.is_some() || matches!(kind_text, Some("external" | "nlb-ip"));
         let to_pods = kind_text == Some("nlb-ip")
             || by_controller && find("nlb-target-type").map_or(auto_mode, |it| it.text() == Some("ip"));
         let (preset, targets) = match by_controller || kind_text == Some("nlb") {
-            true if to_pods => ("nlb-ip", Targets::Pods),
-            true if local_policy(service).is_some() => ("nlb-local", Targets::Nodes),
-            true => ("nlb", Targets::Nodes),
-            false => ("elb-classic", Targets::Nodes),
+            true if to_pods => ("nlb-ip", TargetType::Pods),
+            true if local_traffic_policy(service).is_some() => ("nlb-local", TargetType::Nodes),
+            true => ("nlb", TargetType::Nodes),
+            false => ("elb-classic", TargetType::Nodes),
         };
-        let origin = class.or(kind).map_or(cloud.origin, |at| Origin::Taken(at.spot()));
-        let mut balancer = Balancer::new(preset, targets, origin, spot);
+        let origin = class.or(kind).map_or(cloud.origin, |at| Origin::Taken(at.location()));
+        let mut balancer = LoadBalancer::new(preset, targets, origin, spot);
         // The presets with node targets use the cloud provider's health check defaults, which differ from those of the
         // AWS Load Balancer Controller.
         match preset {
-            "nlb" if by_controller => balancer.set("interval", seconds(10), spot),
-            "nlb-local" if by_controller => balancer.set("timeout", seconds(6), spot),
+            "nlb" if by_controller => balancer.set("interval", toml_seconds(10), spot),
+            "nlb-local" if by_controller => balancer.set("timeout", toml_seconds(6), spot),
             _ => {}
         }
-        balancer.checks(AWS_CHECKS.map(find));
+        balancer.set_health_checks(AWS_HEALTH_CHECKS.map(find));
         if preset != "elb-classic" {
-            balancer.target_group(find("target-group-attributes"));
-        } else if let Some(enabled) = find("connection-draining-enabled").filter(|at| at.flag() == Some(true)) {
-            balancer.set("draining", seconds(ELB_DRAINING), enabled.spot());
-            balancer.set("on_down", quoted("keep"), enabled.spot());
-            balancer.draining(find("connection-draining-timeout"));
+            balancer.apply_target_group_attributes(find("target-group-attributes"));
+        } else if let Some(enabled) = find("connection-draining-enabled").filter(|at| at.as_bool() == Some(true)) {
+            balancer.set("draining", toml_seconds(ELB_DRAINING_SECONDS), enabled.location());
+            balancer.set("on_down", toml_string("keep"), enabled.location());
+            balancer.set_draining(find("connection-draining-timeout"));
         }
         balancer
     }
 
     /// The ALB of an Ingress. An annotation on the backend Service overrides the same one on the Ingress.
-    pub(super) fn alb(ingress: &Object<'_>, backend: &Service<'_>, auto_mode: bool) -> Balancer {
-        let find = |name: &str| annotation(&backend.object, ALB, name).or_else(|| annotation(ingress, ALB, name));
+    pub(super) fn alb(ingress: &Object<'_>, backend: &Service<'_>, auto_mode: bool) -> LoadBalancer {
+        let find = |name: &str| {
+            annotation(&backend.object, ALB_PREFIX, name).or_else(|| annotation(ingress, ALB_PREFIX, name))
+        };
         let target_type = find("target-type");
         // A ClusterIP Service has no node port, so it can only work if the controller defaults to pod targets.
-        let to_pods = target_type.map_or(auto_mode || backend.kind() == "ClusterIP", |at| at.text() == Some("ip"));
-        let (preset, targets) = if to_pods { ("alb-ip", Targets::Pods) } else { ("alb", Targets::Nodes) };
-        let origin = Origin::Taken(target_type.unwrap_or(ingress.at).spot());
-        let mut balancer = Balancer::new(preset, targets, origin, ingress.at.spot());
-        balancer.checks(ALB_CHECKS.map(find));
-        balancer.target_group(find("target-group-attributes"));
-        balancer.policy(backend);
+        let to_pods =
+            target_type.map_or(auto_mode || backend.service_type() == "ClusterIP", |at| at.text() == Some("ip"));
+        let (preset, targets) = if to_pods { ("alb-ip", TargetType::Pods) } else { ("alb", TargetType::Nodes) };
+        let origin = Origin::Taken(target_type.unwrap_or(ingress.at).location());
+        let mut balancer = LoadBalancer::new(preset, targets, origin, ingress.at.location());
+        balancer.set_health_checks(ALB_HEALTH_CHECKS.map(find));
+        balancer.apply_target_group_attributes(find("target-group-attributes"));
+        balancer.apply_traffic_policy(backend);
         balancer
     }
 
     /// The Application Load Balancer of a GKE Ingress or Gateway.
-    pub(super) fn google_http(route: &Object<'_>, backend: &Service<'_>, lookup: &Lookup<'_>) -> Balancer {
-        let (spot, service) = (route.at.spot(), &backend.object);
-        let mut balancer = Balancer::new("google-http", Targets::Pods, Origin::Taken(spot), spot);
+    pub(super) fn google_http(route: &Object<'_>, backend: &Service<'_>, lookup: &ObjectIndex<'_>) -> LoadBalancer {
+        let (spot, service) = (route.at.location(), &backend.object);
+        let mut balancer = LoadBalancer::new("google-http", TargetType::Pods, Origin::Taken(spot), spot);
         let config = if route.word == "Ingress" {
-            backend_config(service, lookup).and_then(|config| config.at.key("spec"))
+            backend_config(service, lookup).and_then(|config| config.at.field("spec"))
         } else {
-            let mut policies = lookup.all("GCPBackendPolicy").filter(|policy| policy.namespace == service.namespace);
+            let mut policies =
+                lookup.all_of_kind("GCPBackendPolicy").filter(|policy| policy.namespace == service.namespace);
             let policy = policies.find(|policy| policy.at.text_at("spec.targetRef.name") == Some(service.name));
             policy.and_then(|policy| policy.at.get("spec.default"))
         };
-        balancer.checks(GOOGLE_CHECKS.map(|field| config?.key("healthCheck")?.key(field)));
-        balancer.draining(config.and_then(|config| config.get("connectionDraining.drainingTimeoutSec")));
+        balancer.set_health_checks(GOOGLE_HEALTH_CHECKS.map(|field| config?.field("healthCheck")?.field(field)));
+        balancer.set_draining(config.and_then(|config| config.get("connectionDraining.drainingTimeoutSec")));
         balancer
     }
 
-    fn set(&mut self, key: &str, value: String, spot: Spot) {
+    fn set(&mut self, key: &str, value: String, spot: Location) {
         let key = format!("load_balancer.{key}");
         self.table.rows.retain(|row| row.key != key);
-        self.table.taken(&key, value, spot);
+        self.table.add_from_input(&key, value, spot);
     }
 
     /// Sets `key` to an integer within the range that a scenario allows, or reports the value as invalid.
-    fn set_number(&mut self, key: &str, text: Option<&str>, spot: Spot) {
+    fn set_number(&mut self, key: &str, text: Option<&str>, spot: Location) {
         let number = text.and_then(|text| text.trim().parse::<u32>().ok()).map(u64::from);
         let value = match key {
-            "draining" => number.map(seconds),
-            "interval" | "timeout" => number.filter(|count| *count > 0).map(seconds),
+            "draining" => number.map(toml_seconds),
+            "interval" | "timeout" => number.filter(|count| *count > 0).map(toml_seconds),
             _ => number.filter(|count| (1..=100).contains(count)).map(|count| count.to_string()),
         };
         match value {
             Some(value) => self.set(key, value, spot),
-            None => self.table.lose(key, "the value is not valid, so the load balancer's default applies", spot),
+            None => {
+                self.table.add_unsupported(key, "the value is not valid, so the load balancer's default applies", spot)
+            }
         }
     }
 
     /// Sets the health check settings. `values` are in the order of [`CHECK_KEYS`].
-    fn checks(&mut self, values: [Option<At<'_>>; 4]) {
+    fn set_health_checks(&mut self, values: [Option<YamlRef<'_>>; 4]) {
         for (key, at) in CHECK_KEYS.into_iter().zip(values).filter_map(|(key, at)| Some((key, at?))) {
-            self.set_number(key, at.text(), at.spot());
+            self.set_number(key, at.text(), at.location());
         }
     }
 
-    fn draining(&mut self, timeout: Option<At<'_>>) {
+    fn set_draining(&mut self, timeout: Option<YamlRef<'_>>) {
         if let Some(at) = timeout {
-            self.set_number("draining", at.text(), at.spot());
+            self.set_number("draining", at.text(), at.location());
         }
     }
 
     /// Applies the `target-group-attributes` annotation. Source: aws-load-balancer-controller
     /// `docs/guide/service/annotations.md`.
-    fn target_group(&mut self, attributes: Option<At<'_>>) {
-        let Some((text, spot)) = attributes.and_then(|at| Some((at.text()?, at.spot()))) else { return };
+    fn apply_target_group_attributes(&mut self, attributes: Option<YamlRef<'_>>) {
+        let Some((text, spot)) = attributes.and_then(|at| Some((at.text()?, at.location()))) else { return };
         for (name, value) in text.split(',').filter_map(|attribute| attribute.split_once('=')) {
             match (name.trim(), value.trim()) {
                 ("deregistration_delay.timeout_seconds", value) => self.set_number("draining", Some(value), spot),
                 ("deregistration_delay.connection_termination.enabled", "true") => {
-                    self.set("on_deregistered", quoted("cut"), spot);
+                    self.set("on_deregistered", toml_string("cut"), spot);
                 }
                 ("target_health_state.unhealthy.connection_termination.enabled", "false") => {
-                    self.set("on_down", quoted("keep"), spot);
+                    self.set("on_down", toml_string("keep"), spot);
                 }
                 _ => {}
             }
         }
     }
 
-    fn policy(&mut self, service: &Service<'_>) {
-        if let Some(at) = local_policy(service).filter(|_| self.targets != Targets::Pods) {
-            self.set("external_traffic_policy", quoted("Local"), at.spot());
+    fn apply_traffic_policy(&mut self, service: &Service<'_>) {
+        if let Some(at) = local_traffic_policy(service).filter(|_| self.targets != TargetType::Pods) {
+            self.set("external_traffic_policy", toml_string("Local"), at.location());
         }
     }
 }
 
 /// Writes a workload's load balancer to the scenario. A scenario allows only one, so this picks the one most likely to
 /// drop requests.
-pub(super) fn rows(app: &mut App<'_>, balancers: &[Balancer], lookup: &Lookup<'_>) {
+pub(super) fn add_load_balancer_rows(app: &mut App<'_>, balancers: &[LoadBalancer], lookup: &ObjectIndex<'_>) {
     let demands =
-        |it: &&Balancer| std::cmp::Reverse((it.targets, it.table.has("load_balancer.external_traffic_policy")));
+        |it: &&LoadBalancer| std::cmp::Reverse((it.targets, it.table.has_key("load_balancer.external_traffic_policy")));
     let Some(mut chosen) = balancers.iter().min_by_key(demands).cloned() else { return };
     if let Some(at) = readiness_gate(app, lookup).filter(|_| matches!(chosen.preset, "nlb-ip" | "alb-ip")) {
-        chosen.set("readiness_gate", true.to_string(), at.spot());
+        chosen.set("readiness_gate", true.to_string(), at.location());
     }
-    if let Some(other) = balancers.iter().find(|it| it.targets != Targets::Unknown && it.preset != chosen.preset) {
+    if let Some(other) = balancers.iter().find(|it| it.targets != TargetType::Unknown && it.preset != chosen.preset) {
         let reason =
             format!("only the workload's `{}` load balancer is simulated, not its `{}`", chosen.preset, other.preset);
-        app.table.lose("second load balancer", reason, other.spot);
+        app.table.add_unsupported("second load balancer", reason, other.spot);
     }
     app.table.rows.append(&mut chosen.table.rows);
     app.table.lost.append(&mut chosen.table.lost);
 }
 
 /// The cloud that implements a Service. A chart may set annotations for several clouds, so the cluster's cloud wins.
-fn cloud_of(service: &Object<'_>, cluster: Option<&Known<Cloud>>) -> Option<Known<Cloud>> {
+fn cloud_of_service(service: &Object<'_>, cluster: Option<&Sourced<Cloud>>) -> Option<Sourced<Cloud>> {
     if let Some(class) = service.at.get("spec.loadBalancerClass") {
         let cloud = match class.text()? {
             "service.k8s.aws/nlb" => Cloud::Aws,
@@ -255,30 +268,30 @@ fn cloud_of(service: &Object<'_>, cluster: Option<&Known<Cloud>>) -> Option<Know
             name if name.starts_with("networking.gke.io/") => Cloud::Google,
             _ => return None,
         };
-        return Some(Known::taken(cloud, class.spot()));
+        return Some(Sourced::from_input(cloud, class.location()));
     }
     let annotated = || {
         service.at.get("metadata.annotations")?.entries().find_map(|(key, at)| {
-            let (_, cloud) = ANNOTATIONS.iter().find(|(prefix, _)| key.starts_with(prefix))?;
-            Some(Known::taken(*cloud, at.spot()))
+            let (_, cloud) = CLOUD_ANNOTATION_PREFIXES.iter().find(|(prefix, _)| key.starts_with(prefix))?;
+            Some(Sourced::from_input(*cloud, at.location()))
         })
     };
     match cluster {
-        Some(Known { origin: Origin::Taken(_), .. }) => cluster.cloned(),
+        Some(Sourced { origin: Origin::Taken(_), .. }) => cluster.cloned(),
         Some(_) | None => annotated().or_else(|| cluster.cloned()),
     }
 }
 
-fn annotation<'a>(object: &Object<'a>, prefix: &str, name: &str) -> Option<At<'a>> {
-    object.at.get("metadata.annotations")?.key(&format!("{prefix}{name}"))
+fn annotation<'a>(object: &Object<'a>, prefix: &str, name: &str) -> Option<YamlRef<'a>> {
+    object.at.get("metadata.annotations")?.field(&format!("{prefix}{name}"))
 }
 
-fn local_policy<'a>(service: &Service<'a>) -> Option<At<'a>> {
+fn local_traffic_policy<'a>(service: &Service<'a>) -> Option<YamlRef<'a>> {
     service.object.at.get("spec.externalTrafficPolicy").filter(|at| at.text() == Some("Local"))
 }
 
 /// The BackendConfig that a Service names for all its ports, or else for the first.
-pub(in crate::import) fn backend_config<'a>(service: &Object<'_>, lookup: &Lookup<'a>) -> Option<Object<'a>> {
+pub(in crate::import) fn backend_config<'a>(service: &Object<'_>, lookup: &ObjectIndex<'a>) -> Option<Object<'a>> {
     let names = ["cloud.google.com/backend-config", "beta.cloud.google.com/backend-config"];
     let value: serde_json::Value = serde_json::from_str(names.iter().find_map(|it| service.annotation(it))?).ok()?;
     let name = value.get("default").or_else(|| value.get("ports")?.as_object()?.values().next())?;
@@ -286,10 +299,12 @@ pub(in crate::import) fn backend_config<'a>(service: &Object<'_>, lookup: &Looku
 }
 
 /// The namespace label or pod field that gives the workload's pods an AWS readiness gate.
-fn readiness_gate<'a>(app: &App<'a>, lookup: &Lookup<'a>) -> Option<At<'a>> {
-    let labels = lookup.global("Namespace", app.object.namespace).and_then(|it| it.at.get("metadata.labels"));
-    let label = GATE_LABELS.iter().find_map(|name| labels?.key(name).filter(|at| at.text() == Some("enabled")));
-    let specs = app.pods.iter().filter_map(|pod| pod.at.key("spec")).chain([app.pod]);
-    let is_aws = |gate: &At<'_>| gate.text_at("conditionType").is_some_and(|it| it.starts_with("target-health."));
-    label.or_else(|| specs.flat_map(|spec| spec.list("readinessGates")).find(is_aws))
+fn readiness_gate<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> Option<YamlRef<'a>> {
+    let labels =
+        lookup.get_cluster_scoped("Namespace", app.object.namespace).and_then(|it| it.at.get("metadata.labels"));
+    let label =
+        READINESS_GATE_LABELS.iter().find_map(|name| labels?.field(name).filter(|at| at.text() == Some("enabled")));
+    let specs = app.pods.iter().filter_map(|pod| pod.at.field("spec")).chain([app.pod]);
+    let is_aws = |gate: &YamlRef<'_>| gate.text_at("conditionType").is_some_and(|it| it.starts_with("target-health."));
+    label.or_else(|| specs.flat_map(|spec| spec.items_at("readinessGates")).find(is_aws))
 }

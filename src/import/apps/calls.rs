@@ -3,23 +3,28 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::lookup::Lookup;
+use super::lookup::ObjectIndex;
 use super::services::Service;
-use super::{App, live, roles};
+use super::{App, client_exemptions, live};
 use crate::base::CollectMap;
-use crate::import::node::At;
+use crate::import::tree::YamlRef;
 
 /// Returns the pairs of workload indices `(caller, callee)`.
-pub(super) fn calls(apps: &[App<'_>], services: &[Service<'_>], lookup: &Lookup<'_>) -> BTreeSet<(usize, usize)> {
+pub(super) fn find_workload_calls(
+    apps: &[App<'_>],
+    services: &[Service<'_>],
+    lookup: &ObjectIndex<'_>,
+) -> BTreeSet<(usize, usize)> {
     let mut found = BTreeSet::new();
     let by_name: BTreeMap<_, _> = services.iter().map(|it| ((it.object.namespace, it.object.name), it)).collect_map();
     for (caller, app) in apps.iter().enumerate().filter(|(_, app)| live::has_ready_pod(app)) {
-        for (name, text) in configuration(app, lookup) {
-            let mentioned = possible_hosts(text, app.object.namespace).filter_map(|host| by_name.get(&host));
-            for service in mentioned.filter(|service| names(name, text, app.object.namespace, service)) {
+        for (name, text) in env_and_args(app, lookup) {
+            let mentioned = candidate_services(text, app.object.namespace).filter_map(|host| by_name.get(&host));
+            for service in mentioned.filter(|service| refers_to_service(name, text, app.object.namespace, service)) {
                 let is_called = |called: &&usize| {
                     **called != caller
-                        && !roles::exemption(&apps[**called], service).is_some_and(|it| it.excludes_known_callers())
+                        && !client_exemptions::client_exemption(&apps[**called], service)
+                            .is_some_and(|it| it.excludes_known_callers())
                 };
                 found.extend(service.apps.iter().filter(is_called).map(|called| (caller, *called)));
             }
@@ -30,7 +35,7 @@ pub(super) fn calls(apps: &[App<'_>], services: &[Service<'_>], lookup: &Lookup<
 
 /// The namespace and name of each Service that a text may refer to: every word, in `namespace` or in the namespace that
 /// the next word names.
-fn possible_hosts<'t>(text: &'t str, namespace: &'t str) -> impl Iterator<Item = (&'t str, &'t str)> {
+fn candidate_services<'t>(text: &'t str, namespace: &'t str) -> impl Iterator<Item = (&'t str, &'t str)> {
     let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '-');
     let qualified = words.clone().skip(1).zip(words.clone());
     let hosts: BTreeSet<_> = words.map(|name| (namespace, name)).chain(qualified).collect();
@@ -38,23 +43,23 @@ fn possible_hosts<'t>(text: &'t str, namespace: &'t str) -> impl Iterator<Item =
 }
 
 /// The name and value of each environment variable of a workload, and its arguments with an empty name.
-fn configuration<'a>(app: &App<'a>, lookup: &Lookup<'a>) -> Vec<(&'a str, &'a str)> {
+fn env_and_args<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> Vec<(&'a str, &'a str)> {
     let mut all = Vec::new();
-    let config = |name: Option<&str>| lookup.get("ConfigMap", app.object.namespace, name?)?.at.key("data");
+    let config = |name: Option<&str>| lookup.get("ConfigMap", app.object.namespace, name?)?.at.field("data");
     for container in app.containers() {
-        for variable in container.list("env") {
+        for variable in container.items_at("env") {
             let name = variable.text_at("name").unwrap_or_default();
             let reference = variable.get("valueFrom.configMapKeyRef");
-            let referred = reference.and_then(|at| config(at.text_at("name"))?.key(at.text_at("key")?));
-            let value = variable.key("value").or(referred).and_then(At::text);
+            let referred = reference.and_then(|at| config(at.text_at("name"))?.field(at.text_at("key")?));
+            let value = variable.field("value").or(referred).and_then(YamlRef::text);
             all.extend(value.map(|value| (name, value)));
         }
-        for source in container.list("envFrom") {
+        for source in container.items_at("envFrom") {
             let data = config(source.text_at("configMapRef.name"));
-            let pairs = data.into_iter().flat_map(At::entries);
+            let pairs = data.into_iter().flat_map(YamlRef::entries);
             all.extend(pairs.filter_map(|(name, value)| Some((name, value.text()?))));
         }
-        let words = container.list("args").chain(container.list("command"));
+        let words = container.items_at("args").chain(container.items_at("command"));
         all.extend(words.filter_map(|word| Some(("", word.text()?))));
     }
     all
@@ -62,7 +67,7 @@ fn configuration<'a>(app: &App<'a>, lookup: &Lookup<'a>) -> Vec<(&'a str, &'a st
 
 /// Whether `text` uses the Service's name as a host: with one of its ports, in a URL, with its namespace, or as the
 /// whole value of a variable with a name such as `DB_HOST`. A bare `redis` elsewhere may only be a cache type.
-fn names(variable: &str, text: &str, namespace: &str, service: &Service<'_>) -> bool {
+fn refers_to_service(variable: &str, text: &str, namespace: &str, service: &Service<'_>) -> bool {
     let (name, own) = (service.object.name, service.object.namespace);
     let part = |c: char| c.is_ascii_alphanumeric() || c == '-';
     text.match_indices(name).any(|(at, _)| {
@@ -80,9 +85,10 @@ fn names(variable: &str, text: &str, namespace: &str, service: &Service<'_>) -> 
         let port =
             after.strip_prefix(':').map(|rest| &rest[..rest.find(|c: char| !c.is_ascii_digit()).unwrap_or(rest.len())]);
         let is_address = || {
-            const WORDS: [&str; 8] = ["HOST", "ADDR", "URL", "URI", "SERVICE", "SERVER", "ENDPOINT", "HOSTNAME"];
+            const ADDRESS_WORDS: [&str; 8] =
+                ["HOST", "ADDR", "URL", "URI", "SERVICE", "SERVER", "ENDPOINT", "HOSTNAME"];
             let variable = variable.to_ascii_uppercase();
-            before.is_empty() && after.is_empty() && WORDS.iter().any(|word| variable.contains(word))
+            before.is_empty() && after.is_empty() && ADDRESS_WORDS.iter().any(|word| variable.contains(word))
         };
         qualified
             || before.ends_with("://")

@@ -1,9 +1,9 @@
 //! Detects the cloud provider that implements a cluster's load balancers.
 
-use super::lookup::Lookup;
-use crate::import::node::At;
+use super::lookup::ObjectIndex;
 use crate::import::objects::Object;
-use crate::import::sheet::{Known, Origin};
+use crate::import::tables::{Origin, Sourced};
+use crate::import::tree::YamlRef;
 
 /// A cloud provider whose load balancers have presets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,47 +15,52 @@ pub(in crate::import) enum Cloud {
 }
 
 /// Providers as `spec.providerID` and kOps name them.
-const PROVIDERS: [(&str, Cloud); 3] = [("aws", Cloud::Aws), ("gce", Cloud::Google), ("azure", Cloud::Azure)];
+const PROVIDER_PREFIXES: [(&str, Cloud); 3] = [("aws", Cloud::Aws), ("gce", Cloud::Google), ("azure", Cloud::Azure)];
 /// Prefixes of the node labels that managed services set.
-const NODE_LABELS: [(&str, Cloud); 3] = [
+const NODE_LABEL_PREFIXES: [(&str, Cloud); 3] = [
     ("eks.amazonaws.com/", Cloud::Aws),
     ("cloud.google.com/gke-", Cloud::Google),
     ("kubernetes.azure.com/", Cloud::Azure),
 ];
 /// Prefixes of the strategies that determine the kind of load balancer. The other EKS strategies do not: there it
 /// depends on whether the AWS Load Balancer Controller is installed.
-const STRATEGIES: [(&str, Cloud); 3] =
+const STRATEGY_PREFIXES: [(&str, Cloud); 3] =
     [("eks-auto", Cloud::AwsAutoMode), ("gke-", Cloud::Google), ("aks-", Cloud::Azure)];
 
 /// Returns the cloud provider that the input names, or else the one that `--strategy` implies.
-pub(in crate::import) fn detect(lookup: &Lookup<'_>, strategy: Option<&str>) -> Option<Known<Cloud>> {
+pub(in crate::import) fn detect_cloud(lookup: &ObjectIndex<'_>, strategy: Option<&str>) -> Option<Sourced<Cloud>> {
     let of_kops = |cluster: Object<'_>| {
         let at = cluster.at.get("spec.cloudProvider")?;
-        Some(Known::taken(by_prefix(&PROVIDERS, at.text()?)?, at.spot()))
+        Some(Sourced::from_input(cloud_by_prefix(&PROVIDER_PREFIXES, at.text()?)?, at.location()))
     };
-    let of_eksctl = |it: Object<'_>| it.api.starts_with("eksctl.io").then(|| Known::taken(Cloud::Aws, it.at.spot()));
-    let of_strategy = || Some(Known { value: by_prefix(&STRATEGIES, strategy?)?, origin: Origin::Asked("--strategy") });
-    let nodes = lookup.all("Node").filter_map(of_node);
+    let of_eksctl =
+        |it: Object<'_>| it.api.starts_with("eksctl.io").then(|| Sourced::from_input(Cloud::Aws, it.at.location()));
+    let of_strategy = || {
+        Some(Sourced { value: cloud_by_prefix(&STRATEGY_PREFIXES, strategy?)?, origin: Origin::Asked("--strategy") })
+    };
+    let nodes = lookup.all_of_kind("Node").filter_map(cloud_of_node);
     nodes
         .min_by_key(|cloud| cloud.value != Cloud::AwsAutoMode)
-        .or_else(|| lookup.all("Cluster").find_map(of_kops))
-        .or_else(|| lookup.all("ClusterConfig").find_map(of_eksctl))
+        .or_else(|| lookup.all_of_kind("Cluster").find_map(of_kops))
+        .or_else(|| lookup.all_of_kind("ClusterConfig").find_map(of_eksctl))
         .or_else(of_strategy)
 }
 
-fn of_node(node: Object<'_>) -> Option<Known<Cloud>> {
-    let mut labels = node.at.get("metadata.labels").into_iter().flat_map(At::entries);
+fn cloud_of_node(node: Object<'_>) -> Option<Sourced<Cloud>> {
+    let mut labels = node.at.get("metadata.labels").into_iter().flat_map(YamlRef::entries);
     if let Some((_, at)) =
         labels.clone().find(|it| it.0 == "eks.amazonaws.com/compute-type" && it.1.text() == Some("auto"))
     {
-        return Some(Known::taken(Cloud::AwsAutoMode, at.spot()));
+        return Some(Sourced::from_input(Cloud::AwsAutoMode, at.location()));
     }
     match node.at.get("spec.providerID") {
-        Some(at) => Some(Known::taken(by_prefix(&PROVIDERS, at.text()?)?, at.spot())),
-        None => labels.find_map(|(key, at)| Some(Known::taken(by_prefix(&NODE_LABELS, key)?, at.spot()))),
+        Some(at) => Some(Sourced::from_input(cloud_by_prefix(&PROVIDER_PREFIXES, at.text()?)?, at.location())),
+        None => labels.find_map(|(key, at)| {
+            Some(Sourced::from_input(cloud_by_prefix(&NODE_LABEL_PREFIXES, key)?, at.location()))
+        }),
     }
 }
 
-fn by_prefix(table: &[(&str, Cloud)], text: &str) -> Option<Cloud> {
+fn cloud_by_prefix(table: &[(&str, Cloud)], text: &str) -> Option<Cloud> {
     table.iter().find(|(prefix, _)| text.starts_with(prefix)).map(|(_, cloud)| *cloud)
 }

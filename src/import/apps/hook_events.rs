@@ -2,37 +2,37 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::hooks::hook;
-use super::lookup::Lookup;
-use super::{App, Shape, timestamp};
-use crate::import::node::At;
+use super::hooks::analyze_hook;
+use super::lookup::ObjectIndex;
+use super::{App, WorkloadKind, unix_seconds};
 use crate::import::objects::Object;
+use crate::import::tree::YamlRef;
 
 /// The length of the random suffix of a generated pod name. Source: kubernetes `k8s.io/apiserver/pkg/storage/names`.
-const SUFFIX_LENGTH: usize = 5;
+const POD_NAME_SUFFIX_LENGTH: usize = 5;
 
 /// A `Killing` or `FailedPreStopHook` Event.
 #[derive(Clone, Copy, Debug)]
-struct Stop<'a> {
+struct StopEvent<'a> {
     pod: &'a str,
     container: Option<&'a str>,
     failed: bool,
     /// Seconds since the Unix epoch.
     time: Option<u64>,
-    at: At<'a>,
+    at: YamlRef<'a>,
 }
 
 /// The container stops that the input's Events report, by namespace.
 #[derive(Debug)]
 pub(super) struct HookEvents<'a> {
-    stops: BTreeMap<&'a str, Vec<Stop<'a>>>,
+    stops: BTreeMap<&'a str, Vec<StopEvent<'a>>>,
 }
 
 impl<'a> HookEvents<'a> {
-    pub(super) fn new(lookup: &Lookup<'a>) -> HookEvents<'a> {
-        let mut stops: BTreeMap<&str, Vec<Stop<'a>>> = BTreeMap::new();
-        for event in lookup.all("Event") {
-            if let Some(stop) = stop(&event) {
+    pub(super) fn new(lookup: &ObjectIndex<'a>) -> HookEvents<'a> {
+        let mut stops: BTreeMap<&str, Vec<StopEvent<'a>>> = BTreeMap::new();
+        for event in lookup.all_of_kind("Event") {
+            if let Some(stop) = parse_stop_event(&event) {
                 stops.entry(event.namespace).or_default().push(stop);
             }
         }
@@ -44,35 +44,40 @@ impl<'a> HookEvents<'a> {
     ///
     /// A working hook also fails when its pod is deleted with a short grace period. Failures are therefore ignored if
     /// the hook succeeded for most pods, and at least once after the last failure.
-    pub(super) fn failure(&self, app: &App<'_>, container: At<'_>, lookup: &Lookup<'_>) -> Option<At<'a>> {
+    pub(super) fn latest_failure(
+        &self,
+        app: &App<'_>,
+        container: YamlRef<'_>,
+        lookup: &ObjectIndex<'_>,
+    ) -> Option<YamlRef<'a>> {
         let name = container.text_at("name");
-        let concerns = |stop: &&Stop<'_>| {
+        let concerns = |stop: &&StopEvent<'_>| {
             (stop.container.is_none() || stop.container == name)
                 && is_pod_of(app, stop.pod)
-                && !had_other_hook(app, stop.pod, container, lookup)
+                && !had_different_pre_stop_hook(app, stop.pod, container, lookup)
         };
-        let stops: Vec<&Stop<'a>> = self.stops.get(app.object.namespace)?.iter().filter(concerns).collect();
+        let stops: Vec<&StopEvent<'a>> = self.stops.get(app.object.namespace)?.iter().filter(concerns).collect();
         let latest = stops.iter().filter(|stop| stop.failed).max_by_key(|stop| stop.time)?;
         let failed: BTreeSet<&str> = stops.iter().filter(|stop| stop.failed).map(|stop| stop.pod).collect();
-        let succeeded: Vec<&&Stop<'_>> = stops.iter().filter(|stop| !failed.contains(stop.pod)).collect();
+        let succeeded: Vec<&&StopEvent<'_>> = stops.iter().filter(|stop| !failed.contains(stop.pod)).collect();
         let works = succeeded.len() > failed.len() && succeeded.iter().any(|stop| stop.time > latest.time);
         (!works).then_some(latest.at)
     }
 }
 
 /// Reads a container stop from an Event of the core API or of `events.k8s.io`.
-fn stop<'a>(event: &Object<'a>) -> Option<Stop<'a>> {
-    let reason = event.at.key("reason")?;
+fn parse_stop_event<'a>(event: &Object<'a>) -> Option<StopEvent<'a>> {
+    let reason = event.at.field("reason")?;
     let failed = match reason.text()? {
         "FailedPreStopHook" => true,
         "Killing" => false,
         _ => return None,
     };
-    let subject = event.at.key("involvedObject").or(event.at.key("regarding"))?;
+    let subject = event.at.field("involvedObject").or(event.at.field("regarding"))?;
     let container = subject.text_at("fieldPath").and_then(|path| path.split_once('{')?.1.strip_suffix('}'));
     let times = ["lastTimestamp", "deprecatedLastTimestamp", "eventTime", "metadata.creationTimestamp"];
-    let time = times.iter().find_map(|path| timestamp(event.at.get(path)?));
-    Some(Stop { pod: subject.text_at("name")?, container, failed, time, at: reason })
+    let time = times.iter().find_map(|path| unix_seconds(event.at.get(path)?));
+    Some(StopEvent { pod: subject.text_at("name")?, container, failed, time, at: reason })
 }
 
 /// Whether a pod belongs to the workload. A deleted pod is not in the input, so the pod's name decides.
@@ -80,29 +85,29 @@ fn is_pod_of(app: &App<'_>, pod: &str) -> bool {
     let Some(rest) = pod.strip_prefix(app.object.name) else { return false };
     // Generated parts of a name contain no vowels, which tells `web-x7k2p` from a pod of `web-api`.
     let is_generated = |part: &str| !part.is_empty() && !part.contains(['a', 'e', 'i', 'o', 'u', '-']);
-    let is_suffix = |part: &str| part.len() == SUFFIX_LENGTH && is_generated(part);
-    let Some(rest) = rest.strip_prefix('-') else { return rest.is_empty() && app.shape == Shape::Pod };
+    let is_suffix = |part: &str| part.len() == POD_NAME_SUFFIX_LENGTH && is_generated(part);
+    let Some(rest) = rest.strip_prefix('-') else { return rest.is_empty() && app.shape == WorkloadKind::Pod };
     match app.shape {
-        Shape::Deployment => {
+        WorkloadKind::Deployment => {
             rest.split_once('-').map_or(is_suffix(rest), |(hash, suffix)| is_generated(hash) && is_suffix(suffix))
         }
-        Shape::StatefulSet => rest.parse::<u32>().is_ok(),
-        Shape::DaemonSet | Shape::Job => is_suffix(rest),
-        Shape::Pod => false,
+        WorkloadKind::StatefulSet => rest.parse::<u32>().is_ok(),
+        WorkloadKind::DaemonSet | WorkloadKind::Job => is_suffix(rest),
+        WorkloadKind::Pod => false,
     }
 }
 
 /// Whether the pod came from a ReplicaSet whose preStop hook differs from the current one.
-fn had_other_hook(app: &App<'_>, pod: &str, container: At<'_>, lookup: &Lookup<'_>) -> bool {
+fn had_different_pre_stop_hook(app: &App<'_>, pod: &str, container: YamlRef<'_>, lookup: &ObjectIndex<'_>) -> bool {
     let set = pod.rsplit_once('-').and_then(|(set, _)| lookup.get("ReplicaSet", app.object.namespace, set));
-    let containers = set.into_iter().flat_map(|set| set.at.list("spec.template.spec.containers"));
+    let containers = set.into_iter().flat_map(|set| set.at.items_at("spec.template.spec.containers"));
     let mut earlier = containers.filter(|earlier| earlier.text_at("name") == container.text_at("name"));
     earlier.any(|earlier| {
-        earlier.get("lifecycle.preStop").map(hook) != container.get("lifecycle.preStop").map(hook)
-            || !command(earlier).eq(command(container))
+        earlier.get("lifecycle.preStop").map(analyze_hook) != container.get("lifecycle.preStop").map(analyze_hook)
+            || !pre_stop_command(earlier).eq(pre_stop_command(container))
     })
 }
 
-fn command(container: At<'_>) -> impl Iterator<Item = &str> {
-    container.list("lifecycle.preStop.exec.command").filter_map(At::text)
+fn pre_stop_command(container: YamlRef<'_>) -> impl Iterator<Item = &str> {
+    container.items_at("lifecycle.preStop.exec.command").filter_map(YamlRef::text)
 }

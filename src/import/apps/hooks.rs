@@ -1,10 +1,10 @@
 //! preStop hooks: how long a hook keeps its container serving, as far as the manifest shows.
 
-use crate::import::node::At;
+use crate::import::tree::YamlRef;
 
 /// The effect of a preStop hook.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::import) enum Hook {
+pub(in crate::import) enum HookEffect {
     /// The hook sleeps while the container keeps serving. `native` means the kubelet's own `sleep` action.
     Sleeps { millis: u64, native: bool },
     /// The hook runs something whose duration the manifest does not show.
@@ -13,72 +13,74 @@ pub(in crate::import) enum Hook {
     NoDelay { reason: &'static str },
 }
 
-impl Hook {
+impl HookEffect {
     /// How long the container keeps serving, in milliseconds.
-    pub(in crate::import) const fn millis(&self) -> u64 {
+    pub(in crate::import) const fn delay_millis(&self) -> u64 {
         match self {
-            Hook::Sleeps { millis, .. } | Hook::Estimated { millis, .. } => *millis,
-            Hook::NoDelay { .. } => 0,
+            HookEffect::Sleeps { millis, .. } | HookEffect::Estimated { millis, .. } => *millis,
+            HookEffect::NoDelay { .. } => 0,
         }
     }
 }
 
-const UNKNOWN: Hook =
-    Hook::Estimated { millis: 5_000, reason: "estimate; the manifest does not show how long the preStop hook takes" };
-const ONE_REQUEST: Hook =
-    Hook::Estimated { millis: 1_000, reason: "estimated time for a preStop hook that sends one request" };
+const UNKNOWN_DURATION_HOOK: HookEffect = HookEffect::Estimated {
+    millis: 5_000,
+    reason: "estimate; the manifest does not show how long the preStop hook takes",
+};
+const SINGLE_REQUEST_HOOK: HookEffect =
+    HookEffect::Estimated { millis: 1_000, reason: "estimated time for a preStop hook that sends one request" };
 
 pub(super) const SHELLS: [&str; 5] = ["sh", "bash", "ash", "dash", "zsh"];
 /// Commands that only run their arguments as another command.
-const WRAPPERS: [&str; 8] = ["exec", "command", "env", "busybox", "nohup", "sudo", "time", "{"];
+const WRAPPER_COMMANDS: [&str; 8] = ["exec", "command", "env", "busybox", "nohup", "sudo", "time", "{"];
 /// Shell keywords that introduce a command which may run any number of times.
-const KEYWORDS: [&str; 8] = ["if", "then", "else", "elif", "while", "until", "do", "!"];
+const SHELL_KEYWORDS: [&str; 8] = ["if", "then", "else", "elif", "while", "until", "do", "!"];
 /// Commands that return immediately.
-const INSTANT: [&str; 13] =
+const INSTANT_COMMANDS: [&str; 13] =
     ["echo", "printf", "touch", "rm", "true", ":", "set", "cd", "exit", "wait", "fi", "done", "}"];
 
 /// Interprets a `preStop` handler.
 ///
 /// Source: kubernetes/api `core/v1/types.go`: `ExecAction` runs its command without a shell, and a `tcpSocket` handler
 /// of a lifecycle hook fails.
-pub(in crate::import) fn hook(at: At<'_>) -> Hook {
-    if let Some(seconds) = at.count_at("sleep.seconds") {
-        return Hook::Sleeps { millis: seconds.saturating_mul(1000), native: true };
+pub(in crate::import) fn analyze_hook(at: YamlRef<'_>) -> HookEffect {
+    if let Some(seconds) = at.u64_at("sleep.seconds") {
+        return HookEffect::Sleeps { millis: seconds.saturating_mul(1000), native: true };
     }
-    if at.key("httpGet").is_some() {
-        return ONE_REQUEST;
+    if at.field("httpGet").is_some() {
+        return SINGLE_REQUEST_HOOK;
     }
-    if at.key("tcpSocket").is_some() {
-        return Hook::NoDelay { reason: "uses tcpSocket, which the kubelet does not support in hooks" };
+    if at.field("tcpSocket").is_some() {
+        return HookEffect::NoDelay { reason: "uses tcpSocket, which the kubelet does not support in hooks" };
     }
-    let command: Vec<&str> = at.list("exec.command").filter_map(At::text).collect();
+    let command: Vec<&str> = at.items_at("exec.command").filter_map(YamlRef::text).collect();
     match command.first() {
-        None => Hook::NoDelay { reason: "has no command" },
+        None => HookEffect::NoDelay { reason: "has no command" },
         Some(program) if program.contains(char::is_whitespace) => {
-            Hook::NoDelay { reason: "has its arguments in the program name, but exec hooks run without a shell" }
+            HookEffect::NoDelay { reason: "has its arguments in the program name, but exec hooks run without a shell" }
         }
-        Some(_) => effect(&steps(&command)),
+        Some(_) => combine_steps(&command_steps(&command)),
     }
 }
 
 /// Whether a preStop hook only sleeps, so that it can be replaced with a longer sleep.
-pub(in crate::import) fn only_waits(at: At<'_>) -> bool {
+pub(in crate::import) fn only_sleeps(at: YamlRef<'_>) -> bool {
     let is_wait = |word: &str| {
         let program = base_name(word);
         SHELLS.contains(&program) || matches!(program, "-c" | "exec" | "sleep") || sleep_millis(word).is_some()
     };
-    let command: Vec<&str> = at.list("exec.command").filter_map(At::text).collect();
+    let command: Vec<&str> = at.items_at("exec.command").filter_map(YamlRef::text).collect();
     let waits = !command.is_empty() && command.iter().flat_map(|part| part.split_whitespace()).all(is_wait);
     waits || at.get("sleep").is_some()
 }
 
 /// The effect of one command in a preStop hook.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Step {
+enum HookStep {
     /// Sleeps for this many milliseconds.
     Sleep(u64),
     /// Does work whose duration must be estimated.
-    Work(Hook),
+    Work(HookEffect),
     /// Makes the server stop accepting connections.
     Stop,
     /// Returns immediately.
@@ -86,42 +88,42 @@ enum Step {
 }
 
 /// Combines the steps of a preStop hook. Only the time before the server is stopped counts.
-fn effect(steps: &[Step]) -> Hook {
-    let serving = steps.iter().take_while(|step| **step != Step::Stop);
+fn combine_steps(steps: &[HookStep]) -> HookEffect {
+    let serving = steps.iter().take_while(|step| **step != HookStep::Stop);
     let (mut slept, mut work) = (0_u64, None);
     for step in serving {
         match step {
-            Step::Sleep(millis) => slept = slept.saturating_add(*millis),
-            Step::Work(hook) => work = work.or(Some(*hook)),
-            Step::Stop | Step::Instant => {}
+            HookStep::Sleep(millis) => slept = slept.saturating_add(*millis),
+            HookStep::Work(hook) => work = work.or(Some(*hook)),
+            HookStep::Stop | HookStep::Instant => {}
         }
     }
     match work {
-        _ if slept > 0 => Hook::Sleeps { millis: slept, native: false },
+        _ if slept > 0 => HookEffect::Sleeps { millis: slept, native: false },
         Some(hook) => hook,
-        None if steps.contains(&Step::Stop) => Hook::NoDelay { reason: "stops the server before it waits" },
-        None => Hook::NoDelay { reason: "returns at once, because it has no foreground `sleep` with a duration" },
+        None if steps.contains(&HookStep::Stop) => HookEffect::NoDelay { reason: "stops the server before it waits" },
+        None => HookEffect::NoDelay { reason: "returns at once, because it has no foreground `sleep` with a duration" },
     }
 }
 
 /// Whether `program` is a shell and `flag` makes it run its next argument as a script.
-pub(in crate::import) fn runs_script(program: &str, flag: &str) -> bool {
+pub(in crate::import) fn is_shell_script_flag(program: &str, flag: &str) -> bool {
     SHELLS.contains(&base_name(program)) && flag.starts_with('-') && !flag.starts_with("--") && flag.contains('c')
 }
 
 /// Splits an exec command into steps. A shell runs only the first argument after `-c`.
-fn steps(command: &[&str]) -> Vec<Step> {
-    let command = without(command, &WRAPPERS);
-    match command.iter().position(|flag| runs_script(command[0], flag)) {
+fn command_steps(command: &[&str]) -> Vec<HookStep> {
+    let command = skip_leading_words(command, &WRAPPER_COMMANDS);
+    match command.iter().position(|flag| is_shell_script_flag(command[0], flag)) {
         Some(flag) => {
-            command[flag + 1..].iter().find(|word| !word.starts_with('-')).map_or(Vec::new(), |it| script(it))
+            command[flag + 1..].iter().find(|word| !word.starts_with('-')).map_or(Vec::new(), |it| script_steps(it))
         }
-        None => vec![step(command)],
+        None => vec![classify_command(command)],
     }
 }
 
 /// Splits a shell script into steps. Quoting is ignored.
-fn script(text: &str) -> Vec<Step> {
+fn script_steps(text: &str) -> Vec<HookStep> {
     let text = text.replace("\\\n", " ").replace("&&", ";").replace(">&", ">").replace("&>", ">");
     let joins_jobs = text.split(|c: char| c.is_whitespace() || c == ';').any(|word| word == "wait");
     let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
@@ -133,10 +135,10 @@ fn script(text: &str) -> Vec<Step> {
         for command in pipeline.split('|') {
             let words: Vec<&str> =
                 command.split_whitespace().map(|it| it.trim_matches(['"', '\'', '(', ')'])).collect();
-            let rest = without(&words, &KEYWORDS);
-            steps.push(match step(without(rest, &WRAPPERS)) {
-                Step::Sleep(_) | Step::Work(_) if is_detached => Step::Instant,
-                Step::Sleep(millis) if rest.len() < words.len() => Step::Work(Hook::Estimated {
+            let rest = skip_leading_words(&words, &SHELL_KEYWORDS);
+            steps.push(match classify_command(skip_leading_words(rest, &WRAPPER_COMMANDS)) {
+                HookStep::Sleep(_) | HookStep::Work(_) if is_detached => HookStep::Instant,
+                HookStep::Sleep(millis) if rest.len() < words.len() => HookStep::Work(HookEffect::Estimated {
                     millis,
                     reason: "estimate; the preStop hook sleeps in a loop or under a condition, counted once",
                 }),
@@ -147,33 +149,35 @@ fn script(text: &str) -> Vec<Step> {
     steps
 }
 
-fn step(command: &[&str]) -> Step {
-    let Some((program, arguments)) = command.split_first() else { return Step::Instant };
+fn classify_command(command: &[&str]) -> HookStep {
+    let Some((program, arguments)) = command.split_first() else { return HookStep::Instant };
     let has = |words: &[&str]| arguments.iter().any(|argument| words.contains(argument));
-    let work = |millis, reason| Step::Work(Hook::Estimated { millis, reason });
+    let work = |millis, reason| HookStep::Work(HookEffect::Estimated { millis, reason });
     match base_name(program) {
         "sleep" => match arguments.first() {
-            Some(duration) if duration.contains('$') => Step::Work(UNKNOWN),
-            duration => duration.and_then(|it| sleep_millis(it)).map_or(Step::Instant, Step::Sleep),
+            Some(duration) if duration.contains('$') => HookStep::Work(UNKNOWN_DURATION_HOOK),
+            duration => duration.and_then(|it| sleep_millis(it)).map_or(HookStep::Instant, HookStep::Sleep),
         },
-        "kill" | "pkill" | "killall" if has(&["-0"]) => Step::Instant,
-        "kill" | "pkill" | "killall" | "wait-shutdown" => Step::Stop,
+        "kill" | "pkill" | "killall" if has(&["-0"]) => HookStep::Instant,
+        "kill" | "pkill" | "killall" | "wait-shutdown" => HookStep::Stop,
         "nginx" | "openresty" | "apachectl" | "apache2ctl" | "httpd" if has(&["quit", "stop", "graceful-stop"]) => {
-            Step::Stop
+            HookStep::Stop
         }
-        "pg_ctl" | "mysqladmin" | "redis-cli" | "rabbitmqctl" if has(&["stop", "stop_app", "shutdown"]) => Step::Stop,
-        "nodetool" if has(&["drain"]) => Step::Stop,
+        "pg_ctl" | "mysqladmin" | "redis-cli" | "rabbitmqctl" if has(&["stop", "stop_app", "shutdown"]) => {
+            HookStep::Stop
+        }
+        "nodetool" if has(&["drain"]) => HookStep::Stop,
         "nodetool" => work(30_000, "estimated time for `nodetool` to hand over a Cassandra node's data"),
         "rabbitmqctl" | "rabbitmq-upgrade" => work(15_000, "estimated time for RabbitMQ to hand over its queues"),
         "calico-node" => work(1_000, "estimated time for Calico to mark its node as shutting down"),
-        "curl" | "wget" => Step::Work(ONE_REQUEST),
-        name if INSTANT.contains(&name) => Step::Instant,
-        _ => library_sleep(command).map_or(Step::Work(UNKNOWN), Step::Sleep),
+        "curl" | "wget" => HookStep::Work(SINGLE_REQUEST_HOOK),
+        name if INSTANT_COMMANDS.contains(&name) => HookStep::Instant,
+        _ => sleep_call_millis(command).map_or(HookStep::Work(UNKNOWN_DURATION_HOOK), HookStep::Sleep),
     }
 }
 
 /// The duration of a call such as `time.sleep(10)` in an inline program, in milliseconds.
-fn library_sleep(command: &[&str]) -> Option<u64> {
+fn sleep_call_millis(command: &[&str]) -> Option<u64> {
     command.iter().find_map(|word| sleep_millis(word.split_once("sleep(")?.1.split(')').next()?))
 }
 
@@ -185,7 +189,7 @@ fn sleep_millis(operand: &str) -> Option<u64> {
     number.parse::<f64>().ok().filter(|count| count.is_finite() && *count >= 0.0).map(|count| (count * millis) as u64)
 }
 
-fn without<'c, 'w>(command: &'c [&'w str], prefixes: &[&str]) -> &'c [&'w str] {
+fn skip_leading_words<'c, 'w>(command: &'c [&'w str], prefixes: &[&str]) -> &'c [&'w str] {
     &command[command.iter().take_while(|word| prefixes.contains(&base_name(word))).count()..]
 }
 
@@ -196,15 +200,15 @@ pub(super) fn base_name(path: &str) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::import::yaml::documents;
+    use crate::import::yaml::parse_documents;
 
-    fn read<T>(text: &str, interpret: impl Fn(At<'_>) -> T) -> T {
-        let node = documents(text, 1, &mut Vec::new()).expect("it is YAML").remove(0);
-        interpret(At { file: 0, node: &node })
+    fn with_parsed_yaml<T>(text: &str, interpret: impl Fn(YamlRef<'_>) -> T) -> T {
+        let node = parse_documents(text, 1, &mut Vec::new()).expect("it is YAML").remove(0);
+        interpret(YamlRef { file: 0, node: &node })
     }
 
-    fn exec(command: &str) -> Hook {
-        read(&format!("exec: {{command: [{command}]}}"), hook)
+    fn analyze_exec_hook(command: &str) -> HookEffect {
+        with_parsed_yaml(&format!("exec: {{command: [{command}]}}"), analyze_hook)
     }
 
     #[test]
@@ -219,9 +223,12 @@ mod tests {
             ("sh, -c, 'sleep 10 & wait'", 10_000),
             ("python, -c, 'import time; time.sleep(12)'", 12_000),
         ] {
-            assert_eq!(exec(command), Hook::Sleeps { millis, native: false }, "{command}");
+            assert_eq!(analyze_exec_hook(command), HookEffect::Sleeps { millis, native: false }, "{command}");
         }
-        assert_eq!(read("sleep: {seconds: 20}", hook), Hook::Sleeps { millis: 20_000, native: true });
+        assert_eq!(
+            with_parsed_yaml("sleep: {seconds: 20}", analyze_hook),
+            HookEffect::Sleeps { millis: 20_000, native: true }
+        );
     }
 
     #[test]
@@ -236,21 +243,24 @@ mod tests {
             "/wait-shutdown",
             "/bin/sh, -c, nodetool drain",
         ] {
-            assert!(matches!(exec(command), Hook::NoDelay { .. }), "{command}");
+            assert!(matches!(analyze_exec_hook(command), HookEffect::NoDelay { .. }), "{command}");
         }
-        assert!(matches!(read("tcpSocket: {port: 80}", hook), Hook::NoDelay { .. }));
+        assert!(matches!(with_parsed_yaml("tcpSocket: {port: 80}", analyze_hook), HookEffect::NoDelay { .. }));
     }
 
     #[test]
     fn a_duration_that_the_command_does_not_show_is_an_estimate() {
-        assert_eq!(exec("/opt/leave.sh, '--token=secret'"), UNKNOWN);
-        assert_eq!(exec("sh, -c, 'sleep $DELAY'"), UNKNOWN);
-        assert!(matches!(exec("sh, -c, 'while true; do sleep 1; done'"), Hook::Estimated { millis: 1_000, .. }));
+        assert_eq!(analyze_exec_hook("/opt/leave.sh, '--token=secret'"), UNKNOWN_DURATION_HOOK);
+        assert_eq!(analyze_exec_hook("sh, -c, 'sleep $DELAY'"), UNKNOWN_DURATION_HOOK);
+        assert!(matches!(
+            analyze_exec_hook("sh, -c, 'while true; do sleep 1; done'"),
+            HookEffect::Estimated { millis: 1_000, .. }
+        ));
     }
 
     #[test]
-    fn a_hook_that_does_more_than_wait_is_told_from_one_that_waits() {
-        let waits = |text: &str| read(text, only_waits);
+    fn sleep_only_hooks_are_distinguished_from_hooks_that_do_other_work() {
+        let waits = |text: &str| with_parsed_yaml(text, only_sleeps);
         let hooks =
             ["sleep: {seconds: 5}", "exec: {command: [/bin/sh, -c, sleep 5s]}", "exec: {command: [sleep, '15']}"];
         assert!(hooks.into_iter().all(waits));

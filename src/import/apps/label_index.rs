@@ -3,17 +3,17 @@
 use std::collections::BTreeMap;
 
 use super::App;
-use crate::config::selector::{Rule, Selector, Test};
+use crate::config::selector::{Operator, Requirement, Selector};
 use crate::import::kinds::Kind;
 
 /// Workload indices by namespace and pod label.
 #[derive(Debug)]
 pub(super) struct LabelIndex<'a> {
-    namespaces: BTreeMap<&'a str, Namespace<'a>>,
+    namespaces: BTreeMap<&'a str, NamespaceIndex<'a>>,
 }
 
 #[derive(Debug, Default)]
-struct Namespace<'a> {
+struct NamespaceIndex<'a> {
     all: Vec<usize>,
     /// The workloads that are custom resources, whose pod labels are unknown.
     operated: Vec<usize>,
@@ -23,7 +23,7 @@ struct Namespace<'a> {
 
 impl<'a> LabelIndex<'a> {
     pub(super) fn new(apps: &[App<'a>]) -> LabelIndex<'a> {
-        let mut namespaces: BTreeMap<&str, Namespace<'_>> = BTreeMap::new();
+        let mut namespaces: BTreeMap<&str, NamespaceIndex<'_>> = BTreeMap::new();
         for (index, app) in apps.iter().enumerate() {
             let namespace = namespaces.entry(app.object.namespace).or_default();
             namespace.all.push(index);
@@ -37,15 +37,15 @@ impl<'a> LabelIndex<'a> {
     }
 
     /// Returns the indices of the workloads in a namespace, in ascending order.
-    pub(super) fn all(&self, namespace: &str) -> &[usize] {
+    pub(super) fn in_namespace(&self, namespace: &str) -> &[usize] {
         self.namespaces.get(namespace).map_or(&[], |namespace| &namespace.all)
     }
 
     /// A superset of the workloads in `namespace` that have a pod which `selector` matches, in ascending order.
     pub(super) fn candidates(&self, namespace: &str, selector: &Selector) -> Vec<usize> {
         let Some(namespace) = self.namespaces.get(namespace) else { return Vec::new() };
-        let lists_of = |rule: &Rule| {
-            let Test::In(values) = &rule.test else { return None };
+        let lists_of = |rule: &Requirement| {
+            let Operator::In(values) = &rule.test else { return None };
             let by_value = namespace.labelled.get(rule.key.as_str());
             Some(values.iter().filter_map(|value| by_value?.get(value.as_str())).collect::<Vec<_>>())
         };

@@ -1,18 +1,18 @@
 //! Imports the pods of a live cluster as the initial state: the node of each pod, and whether it is Ready.
 
-use super::{App, Shape};
+use super::{App, WorkloadKind};
 use crate::base::ColdSort;
-use crate::import::inventory::Inventory;
-use crate::import::node::At;
+use crate::import::inventory::NodeInventory;
 use crate::import::objects::Object;
-use crate::import::sheet::{list, quoted};
+use crate::import::tables::{toml_array, toml_string};
+use crate::import::tree::YamlRef;
 
 /// The `state.waiting.reason` values of a container whose pod is starting normally.
-const STARTING: [&str; 2] = ["ContainerCreating", "PodInitializing"];
+const STARTING_REASONS: [&str; 2] = ["ContainerCreating", "PodInitializing"];
 
 /// A pod's `state` in a scenario, from the healthiest to the least healthy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum State {
+enum PodState {
     Ready,
     Unready,
     NotStarting,
@@ -23,20 +23,20 @@ enum State {
 struct InitialPod<'a> {
     /// `None` if the pod is not scheduled, or if its node is not in the input.
     node: Option<&'a str>,
-    state: State,
+    state: PodState,
 }
 
 impl InitialPod<'_> {
     fn to_toml(self) -> String {
         let state = match self.state {
-            State::Ready => "ready",
-            State::Unready => "unready",
-            State::NotStarting => "not-starting",
-            State::Pending => "pending",
+            PodState::Ready => "ready",
+            PodState::Unready => "unready",
+            PodState::NotStarting => "not-starting",
+            PodState::Pending => "pending",
         };
         match self.node {
-            Some(node) if self.state == State::Ready => quoted(node),
-            Some(node) => format!("{{ node = {}, state = \"{state}\" }}", quoted(node)),
+            Some(node) if self.state == PodState::Ready => toml_string(node),
+            Some(node) => format!("{{ node = {}, state = \"{state}\" }}", toml_string(node)),
             None => format!("{{ state = \"{state}\" }}"),
         }
     }
@@ -44,48 +44,48 @@ impl InitialPod<'_> {
 
 /// Sets the workload's `pods` key: the node and state of each pod. `has_quota` is true if a simulated ResourceQuota can
 /// explain missing pods.
-pub(in crate::import) fn rows(app: &mut App<'_>, inventory: &Inventory, has_quota: bool) {
-    if app.shape == Shape::DaemonSet {
+pub(in crate::import) fn add_initial_pods(app: &mut App<'_>, inventory: &NodeInventory, has_quota: bool) {
+    if app.shape == WorkloadKind::DaemonSet {
         return;
     }
     let wanted = app.replicas.value as usize;
     let is_live = app.object.at.get("status.observedGeneration").is_some();
-    let mut pods: Vec<InitialPod<'_>> = app.pods.iter().map(|pod| initial(pod, inventory)).collect();
+    let mut pods: Vec<InitialPod<'_>> = app.pods.iter().map(|pod| initial_pod(pod, inventory)).collect();
     // Pods that a live workload failed to create must not count as healthy for its PodDisruptionBudget.
-    let has_failed = is_live && !has_quota && !is_satisfied(app);
-    let missing = InitialPod { node: None, state: if has_failed { State::NotStarting } else { State::Ready } };
-    if let Some(by_ordinal) = by_ordinal(app, &pods, missing) {
+    let has_failed = is_live && !has_quota && !all_replicas_available(app);
+    let missing = InitialPod { node: None, state: if has_failed { PodState::NotStarting } else { PodState::Ready } };
+    if let Some(by_ordinal) = order_by_ordinal(app, &pods, missing) {
         pods = by_ordinal;
     } else {
         // During a rollout there are more pods than replicas. Keep the healthiest pods.
         pods.cold_sort_by_key(|pod| pod.state);
     }
     if pods.is_empty() && is_live {
-        let count = |path: &str| app.object.at.count_at(path).unwrap_or(0) as usize;
-        pods = vec![InitialPod { node: None, state: State::Ready }; count("status.readyReplicas").min(wanted)];
+        let count = |path: &str| app.object.at.u64_at(path).unwrap_or(0) as usize;
+        pods = vec![InitialPod { node: None, state: PodState::Ready }; count("status.readyReplicas").min(wanted)];
         pods.resize(
             count("status.replicas").clamp(pods.len(), wanted),
-            InitialPod { node: None, state: State::Unready },
+            InitialPod { node: None, state: PodState::Unready },
         );
     }
-    let waits_in_order = app.shape == Shape::StatefulSet
+    let waits_in_order = app.shape == WorkloadKind::StatefulSet
         && app.object.at.text_at("spec.podManagementPolicy") != Some("Parallel")
-        && pods.iter().any(|pod| pod.state != State::Ready);
-    let declared = app.object.at.count_at("spec.replicas").map_or(wanted, |count| wanted.min(count as usize));
-    if missing.state != State::Ready && !waits_in_order {
+        && pods.iter().any(|pod| pod.state != PodState::Ready);
+    let declared = app.object.at.u64_at("spec.replicas").map_or(wanted, |count| wanted.min(count as usize));
+    if missing.state != PodState::Ready && !waits_in_order {
         pods.resize(pods.len().max(declared), missing);
     }
     pods.truncate(wanted);
-    if pods.iter().any(|pod| pod.node.is_some() || pod.state != State::Ready) {
-        let at = app.pods.first().map(|pod| pod.at).or(app.object.at.key("status")).unwrap_or(app.object.at);
-        app.table.taken("pods", list(pods.iter().map(|pod| pod.to_toml())), at.spot());
+    if pods.iter().any(|pod| pod.node.is_some() || pod.state != PodState::Ready) {
+        let at = app.pods.first().map(|pod| pod.at).or(app.object.at.field("status")).unwrap_or(app.object.at);
+        app.table.add_from_input("pods", toml_array(pods.iter().map(|pod| pod.to_toml())), at.location());
     }
 }
 
 /// Whether the Deployment's status shows all its replicas as available, so that a higher `spec.replicas` must be a
 /// later change. Source: kubernetes `pkg/controller/deployment/sync.go`, `calculateStatus`.
-fn is_satisfied(app: &App<'_>) -> bool {
-    let count = |field| app.object.at.key("status")?.count_at(field);
+fn all_replicas_available(app: &App<'_>) -> bool {
+    let count = |field| app.object.at.field("status")?.u64_at(field);
     app.object.word == "Deployment"
         && count("availableReplicas").is_some_and(|available| count("replicas") == Some(available))
         && count("unavailableReplicas").is_none_or(|unavailable| unavailable == 0)
@@ -93,11 +93,15 @@ fn is_satisfied(app: &App<'_>) -> bool {
 
 /// Orders a StatefulSet's pods by ordinal and fills unused ordinals with `missing`. `None` unless every name has a
 /// valid ordinal.
-fn by_ordinal<'a>(app: &App<'_>, pods: &[InitialPod<'a>], missing: InitialPod<'a>) -> Option<Vec<InitialPod<'a>>> {
-    if app.shape != Shape::StatefulSet {
+fn order_by_ordinal<'a>(
+    app: &App<'_>,
+    pods: &[InitialPod<'a>],
+    missing: InitialPod<'a>,
+) -> Option<Vec<InitialPod<'a>>> {
+    if app.shape != WorkloadKind::StatefulSet {
         return None;
     }
-    let first = app.object.at.count_at("spec.ordinals.start").unwrap_or(0) as usize;
+    let first = app.object.at.u64_at("spec.ordinals.start").unwrap_or(0) as usize;
     let mut ordered = Vec::new();
     for (object, pod) in app.pods.iter().zip(pods) {
         let ordinal = object.name.strip_prefix(app.object.name)?.strip_prefix('-')?.parse::<usize>().ok()?;
@@ -110,35 +114,37 @@ fn by_ordinal<'a>(app: &App<'_>, pods: &[InitialPod<'a>], missing: InitialPod<'a
 
 /// Whether the workload has a Ready pod when the simulation starts.
 pub(in crate::import) fn has_ready_pod(app: &App<'_>) -> bool {
-    let status = app.object.at.key("status").filter(|status| status.key("observedGeneration").is_some());
-    if app.shape != Shape::DaemonSet && app.replicas.value == 0 {
+    let status = app.object.at.field("status").filter(|status| status.field("observedGeneration").is_some());
+    if app.shape != WorkloadKind::DaemonSet && app.replicas.value == 0 {
         false
     } else if app.pods.is_empty() {
-        status.is_none_or(|status| status.count_at("readyReplicas").or(status.count_at("numberReady")) > Some(0))
+        status.is_none_or(|status| status.u64_at("readyReplicas").or(status.u64_at("numberReady")) > Some(0))
     } else {
-        app.pods.iter().any(|pod| state(pod) == State::Ready)
+        app.pods.iter().any(|pod| pod_state(pod) == PodState::Ready)
     }
 }
 
-fn initial<'a>(pod: &Object<'a>, inventory: &Inventory) -> InitialPod<'a> {
+fn initial_pod<'a>(pod: &Object<'a>, inventory: &NodeInventory) -> InitialPod<'a> {
     let node = pod.at.text_at("spec.nodeName").filter(|name| inventory.names.contains(*name));
-    InitialPod { node, state: state(pod) }
+    InitialPod { node, state: pod_state(pod) }
 }
 
 /// Classifies a live pod. One that is still starting normally counts as Ready.
-fn state(pod: &Object<'_>) -> State {
+fn pod_state(pod: &Object<'_>) -> PodState {
     let is_false = |kind: &str| {
-        let matches = |at: At<'_>| at.text_at("type") == Some(kind) && at.text_at("status") != Some("True");
-        pod.at.list("status.conditions").any(matches)
+        let matches = |at: YamlRef<'_>| at.text_at("type") == Some(kind) && at.text_at("status") != Some("True");
+        pod.at.items_at("status.conditions").any(matches)
     };
-    let statuses = || pod.at.list("status.containerStatuses").chain(pod.at.list("status.initContainerStatuses"));
-    let is_stuck = |at: At<'_>| at.text_at("state.waiting.reason").is_some_and(|reason| !STARTING.contains(&reason));
+    let statuses =
+        || pod.at.items_at("status.containerStatuses").chain(pod.at.items_at("status.initContainerStatuses"));
+    let is_stuck =
+        |at: YamlRef<'_>| at.text_at("state.waiting.reason").is_some_and(|reason| !STARTING_REASONS.contains(&reason));
     let node = pod.at.text_at("spec.nodeName").filter(|name| !name.is_empty());
     match pod.at.text_at("status.phase") {
-        _ if node.is_none() && is_false("PodScheduled") => State::Pending,
-        Some("Pending") if statuses().any(is_stuck) => State::NotStarting,
-        Some("Pending") => State::Ready,
-        _ if is_false("Ready") => State::Unready,
-        _ => State::Ready,
+        _ if node.is_none() && is_false("PodScheduled") => PodState::Pending,
+        Some("Pending") if statuses().any(is_stuck) => PodState::NotStarting,
+        Some("Pending") => PodState::Ready,
+        _ if is_false("Ready") => PodState::Unready,
+        _ => PodState::Ready,
     }
 }

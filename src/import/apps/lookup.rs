@@ -7,12 +7,12 @@ use crate::import::objects::Object;
 
 /// Finds the objects that other objects refer to. Kinds are spelled as in the API.
 #[derive(Debug)]
-pub(in crate::import) struct Lookup<'a> {
+pub(in crate::import) struct ObjectIndex<'a> {
     by_kind: BTreeMap<&'a str, BTreeMap<&'a str, Vec<Object<'a>>>>,
 }
 
-impl<'a> Lookup<'a> {
-    pub(in crate::import) fn new(objects: &[Object<'a>]) -> Lookup<'a> {
+impl<'a> ObjectIndex<'a> {
+    pub(in crate::import) fn new(objects: &[Object<'a>]) -> ObjectIndex<'a> {
         let mut by_kind: BTreeMap<&str, BTreeMap<&str, Vec<Object<'a>>>> = BTreeMap::new();
         for object in objects {
             by_kind.entry(object.word).or_default().entry(object.name).or_default().push(*object);
@@ -21,11 +21,11 @@ impl<'a> Lookup<'a> {
             .values_mut()
             .flat_map(BTreeMap::values_mut)
             .for_each(|all| all.cold_sort_by_key(|object| object.namespace));
-        Lookup { by_kind }
+        ObjectIndex { by_kind }
     }
 
     /// Iterates over all objects of a kind, ordered by name.
-    pub(super) fn all<'s>(&'s self, kind: &str) -> impl Iterator<Item = Object<'a>> + use<'s, 'a> {
+    pub(super) fn all_of_kind<'s>(&'s self, kind: &str) -> impl Iterator<Item = Object<'a>> + use<'s, 'a> {
         self.by_kind.get(kind).into_iter().flat_map(BTreeMap::values).flatten().copied()
     }
 
@@ -37,7 +37,7 @@ impl<'a> Lookup<'a> {
     }
 
     /// Finds a cluster-scoped object.
-    pub(in crate::import) fn global(&self, kind: &str, name: &str) -> Option<Object<'a>> {
+    pub(in crate::import) fn get_cluster_scoped(&self, kind: &str, name: &str) -> Option<Object<'a>> {
         self.by_kind.get(kind)?.get(name)?.first().copied()
     }
 
@@ -47,6 +47,6 @@ impl<'a> Lookup<'a> {
     pub(super) fn default_class(&self, kind: &str, annotations: &[&str]) -> Option<Object<'a>> {
         let is_default = |class: &Object<'_>| annotations.iter().any(|name| class.annotation(name) == Some("true"));
         let created = |class: &Object<'a>| class.at.text_at("metadata.creationTimestamp");
-        self.all(kind).filter(is_default).min_by_key(|class| std::cmp::Reverse(created(class)))
+        self.all_of_kind(kind).filter(is_default).min_by_key(|class| std::cmp::Reverse(created(class)))
     }
 }

@@ -1,14 +1,14 @@
 //! Imports the sidecar proxy of a service mesh. All requests pass through the proxy, so they fail once either the proxy
 //! or the application stops.
 
-use super::hooks::hook;
-use super::lookup::Lookup;
-use super::{App, Shape};
+use super::hooks::analyze_hook;
+use super::lookup::ObjectIndex;
+use super::{App, WorkloadKind};
 use crate::base::Version;
 use crate::config::quantity::span;
-use crate::import::node::At;
-use crate::import::sheet::{Origin, seconds};
-use crate::import::yaml::documents;
+use crate::import::tables::{Origin, toml_seconds};
+use crate::import::tree::YamlRef;
+use crate::import::yaml::parse_documents;
 
 /// The pod annotation that overrides Istio's proxy configuration.
 pub(in crate::import) const ISTIO_CONFIG: &str = "proxy.istio.io/config";
@@ -55,80 +55,91 @@ const MESHES: [Mesh; 2] = [
 ];
 
 /// Whether a container is the proxy of a mesh.
-pub(in crate::import) fn is_proxy(container: &At<'_>) -> bool {
+pub(in crate::import) fn is_mesh_proxy(container: &YamlRef<'_>) -> bool {
     MESHES.iter().any(|mesh| container.text_at("name") == Some(mesh.proxy))
 }
 
 /// Sets `sidecar` if the pod spec contains a mesh proxy or the mesh will inject one.
-pub(in crate::import) fn rows<'a>(app: &mut App<'a>, lookup: &Lookup<'a>, version: Option<Version>) {
-    let serves = matches!(app.shape, Shape::Deployment | Shape::StatefulSet | Shape::DaemonSet);
+pub(in crate::import) fn add_sidecar_row<'a>(app: &mut App<'a>, lookup: &ObjectIndex<'a>, version: Option<Version>) {
+    let serves = matches!(app.shape, WorkloadKind::Deployment | WorkloadKind::StatefulSet | WorkloadKind::DaemonSet);
     // A mesh gateway consists only of the proxy, and pods on the host network get no sidecar.
-    if !serves || app.containers().all(|container| is_proxy(&container)) || app.pod.is_set("hostNetwork") {
+    if !serves || app.containers().all(|container| is_mesh_proxy(&container)) || app.pod.is_true_at("hostNetwork") {
         return;
     }
     for mesh in &MESHES {
-        if let Some((value, origin)) = inside(app, mesh).or_else(|| injected(app, lookup, mesh, version)) {
-            app.table.row("sidecar", value, origin);
+        if let Some((value, origin)) =
+            existing_sidecar(app, mesh).or_else(|| injected_sidecar(app, lookup, mesh, version))
+        {
+            app.table.add_row("sidecar", value, origin);
             return;
         }
     }
 }
 
-fn value(native: bool, pre_stop: u64) -> String {
+fn format_sidecar(native: bool, pre_stop: u64) -> String {
     match (native, pre_stop) {
         (true, _) => "{ native = true }".to_owned(),
         (false, 0) => "{}".to_owned(),
-        (false, count) => format!("{{ pre_stop = {} }}", seconds(count)),
+        (false, count) => format!("{{ pre_stop = {} }}", toml_seconds(count)),
     }
 }
 
 /// Returns the `sidecar` value for a proxy that is already in the pod spec, as in a live pod.
-fn inside(app: &App<'_>, mesh: &Mesh) -> Option<(String, Origin)> {
+fn existing_sidecar(app: &App<'_>, mesh: &Mesh) -> Option<(String, Origin)> {
     let proxy = app.containers().find(|container| container.text_at("name") == Some(mesh.proxy))?;
-    let waits = proxy.get("lifecycle.preStop").map_or(0, |at| hook(at).millis().div_ceil(1000));
+    let waits = proxy.get("lifecycle.preStop").map_or(0, |at| analyze_hook(at).delay_millis().div_ceil(1000));
     let native = proxy.text_at("restartPolicy") == Some("Always");
-    Some((value(native, waits + mesh.accepts), Origin::Taken(proxy.spot())))
+    Some((format_sidecar(native, waits + mesh.accepts), Origin::Taken(proxy.location())))
 }
 
 /// An annotation or label of the workload's pods, or else of their namespace.
-fn setting<'a>(app: &App<'a>, lookup: &Lookup<'a>, name: &str) -> Option<&'a str> {
-    let namespace = lookup.global("Namespace", app.object.namespace).and_then(|it| it.at.key("metadata"));
+fn pod_or_namespace_setting<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>, name: &str) -> Option<&'a str> {
+    let namespace = lookup.get_cluster_scoped("Namespace", app.object.namespace).and_then(|it| it.at.field("metadata"));
     let owners = [app.object.at.get("spec.template.metadata"), namespace].into_iter().flatten();
-    let tables = owners.flat_map(|at| ["annotations", "labels"].map(|table| at.key(table)));
-    tables.flatten().find_map(|table| table.key(name)?.text())
+    let tables = owners.flat_map(|at| ["annotations", "labels"].map(|table| at.field(table)));
+    tables.flatten().find_map(|table| table.field(name)?.text())
 }
 
 /// The annotation or label that makes the mesh inject its proxy into the workload's pods.
-fn injection_mark<'a>(app: &App<'a>, lookup: &Lookup<'a>, mesh: &Mesh) -> Option<&'static str> {
-    let (mark, word) = mesh.marks.iter().find_map(|name| Some((*name, setting(app, lookup, name)?)))?;
+fn injection_trigger<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>, mesh: &Mesh) -> Option<&'static str> {
+    let (mark, word) =
+        mesh.marks.iter().find_map(|name| Some((*name, pod_or_namespace_setting(app, lookup, name)?)))?;
     (!matches!(word, "false" | "disabled")).then_some(mark)
 }
 
 /// Returns the `sidecar` value for a proxy that the mesh injects into each new pod.
-fn injected<'a>(app: &App<'a>, lookup: &Lookup<'a>, mesh: &Mesh, version: Option<Version>) -> Option<(String, Origin)> {
-    let mark = injection_mark(app, lookup, mesh)?;
+fn injected_sidecar<'a>(
+    app: &App<'a>,
+    lookup: &ObjectIndex<'a>,
+    mesh: &Mesh,
+    version: Option<Version>,
+) -> Option<(String, Origin)> {
+    let mark = injection_trigger(app, lookup, mesh)?;
     let by_version = || mesh.native_from.zip(version).is_some_and(|(from, version)| version.at_least(1, from));
-    let native =
-        mesh.native.iter().find_map(|name| setting(app, lookup, name)).map_or_else(by_version, |it| it == "true");
+    let native = mesh
+        .native
+        .iter()
+        .find_map(|name| pod_or_namespace_setting(app, lookup, name))
+        .map_or_else(by_version, |it| it == "true");
     let configured = match mesh.waits {
-        Some(name) => setting(app, lookup, name).and_then(|seconds| seconds.parse().ok()),
-        None => istio_drain(app),
+        Some(name) => pod_or_namespace_setting(app, lookup, name).and_then(|seconds| seconds.parse().ok()),
+        None => istio_drain_seconds(app),
     };
     let kind = if native { "a native sidecar" } else { "a regular container" };
     let reason = format!("`{mark}` makes the service mesh inject {} into each pod; simulated as {kind}", mesh.proxy);
-    Some((value(native, configured.unwrap_or(mesh.accepts)), Origin::guess(reason)))
+    Some((format_sidecar(native, configured.unwrap_or(mesh.accepts)), Origin::assumed(reason)))
 }
 
 /// `terminationDrainDuration` in the pods' [`ISTIO_CONFIG`], which is YAML or JSON, in whole seconds.
-fn istio_drain(app: &App<'_>) -> Option<u64> {
-    let config = app.object.at.get("spec.template.metadata.annotations")?.key(ISTIO_CONFIG)?.text()?;
-    let config = documents(config, 1, &mut Vec::new()).ok()?;
+fn istio_drain_seconds(app: &App<'_>) -> Option<u64> {
+    let config = app.object.at.get("spec.template.metadata.annotations")?.field(ISTIO_CONFIG)?.text()?;
+    let config = parse_documents(config, 1, &mut Vec::new()).ok()?;
     let duration = span(config.first()?.child("terminationDrainDuration")?.text()?).ok()?;
     Some(duration.as_secs_f64() as u64)
 }
 
 /// The pod annotations that configure an injected proxy.
-pub(in crate::import) struct Injector {
+pub(in crate::import) struct ProxyAnnotations {
     /// The annotation that makes the proxy a native sidecar.
     pub(in crate::import) native: &'static str,
     /// The annotation that delays the proxy's shutdown, in seconds. `None` for Istio, which uses [`ISTIO_CONFIG`].
@@ -136,9 +147,12 @@ pub(in crate::import) struct Injector {
 }
 
 /// Returns the annotations that configure the injected proxy, or `None` if no mesh injects one.
-pub(in crate::import) fn injector<'a>(app: &App<'a>, lookup: &Lookup<'a>) -> Option<Injector> {
-    let mesh = MESHES.iter().find(|mesh| inside(app, mesh).is_none() && injection_mark(app, lookup, mesh).is_some())?;
+pub(in crate::import) fn proxy_annotations<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> Option<ProxyAnnotations> {
+    let mesh = MESHES
+        .iter()
+        .find(|mesh| existing_sidecar(app, mesh).is_none() && injection_trigger(app, lookup, mesh).is_some())?;
     // The last annotation in the list is the oldest, so most versions of the mesh support it.
-    let native = mesh.native.iter().find(|name| setting(app, lookup, name).is_some()).or(mesh.native.last())?;
-    Some(Injector { native, waits: mesh.waits })
+    let native =
+        mesh.native.iter().find(|name| pod_or_namespace_setting(app, lookup, name).is_some()).or(mesh.native.last())?;
+    Some(ProxyAnnotations { native, waits: mesh.waits })
 }

@@ -2,11 +2,12 @@
 
 pub(super) mod affinity;
 pub(super) mod balancers;
-pub(super) mod budgets;
 mod calls;
+mod client_exemptions;
+pub(super) mod clients;
 pub(super) mod clouds;
-pub(super) mod custom;
-pub(super) mod entries;
+pub(super) mod custom_resources;
+pub(super) mod eviction_annotations;
 mod hook_events;
 pub(super) mod hooks;
 mod label_index;
@@ -14,15 +15,15 @@ mod limit_ranges;
 pub(super) mod live;
 pub(super) mod lookup;
 pub(super) mod mesh;
-pub(super) mod operated;
+pub(super) mod operator_workloads;
+pub(super) mod pdbs;
 pub(super) mod placement;
 pub(super) mod pod;
+mod podless_services;
 pub(super) mod probes;
-pub(super) mod protection;
 pub(super) mod quotas;
 mod requests;
 pub(super) mod role_evidence;
-mod roles;
 pub(super) mod rollout;
 mod routers;
 pub(super) mod routes;
@@ -30,20 +31,19 @@ pub(super) mod scaling;
 pub(super) mod services;
 mod sigterm;
 pub(super) mod termination;
-mod unreached;
 pub(super) mod volumes;
 pub(super) mod webhooks;
 pub(super) mod workloads;
 
 use super::kinds::Kind;
-use super::node::At;
 use super::objects::{Labels, Object};
 use super::selector::Selector;
-use super::sheet::{Known, Table};
+use super::tables::{Sourced, Table};
+use super::tree::YamlRef;
 
 /// The kind of controller that manages a workload's pods.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Shape {
+pub(super) enum WorkloadKind {
     Deployment,
     StatefulSet,
     DaemonSet,
@@ -52,15 +52,15 @@ pub(super) enum Shape {
     Pod,
 }
 
-impl Shape {
+impl WorkloadKind {
     /// Returns the value of `kind` in a scenario.
-    pub(super) const fn word(self) -> &'static str {
+    pub(super) const fn as_str(self) -> &'static str {
         match self {
-            Shape::Deployment => "Deployment",
-            Shape::StatefulSet => "StatefulSet",
-            Shape::DaemonSet => "DaemonSet",
-            Shape::Job => "Job",
-            Shape::Pod => "Pod",
+            WorkloadKind::Deployment => "Deployment",
+            WorkloadKind::StatefulSet => "StatefulSet",
+            WorkloadKind::DaemonSet => "DaemonSet",
+            WorkloadKind::Job => "Job",
+            WorkloadKind::Pod => "Pod",
         }
     }
 }
@@ -72,12 +72,12 @@ pub(super) struct App<'a> {
     pub(super) name: String,
     /// The Kubernetes object that defines the workload.
     pub(super) object: Object<'a>,
-    pub(super) shape: Shape,
+    pub(super) shape: WorkloadKind,
     /// The pod spec. For a custom resource, its own `spec`.
-    pub(super) pod: At<'a>,
+    pub(super) pod: YamlRef<'a>,
     /// The labels of the workload's pods.
     pub(super) labels: Labels<'a>,
-    pub(super) replicas: Known<u32>,
+    pub(super) replicas: Sourced<u32>,
     /// The PodDisruptionBudget that selects the workload's pods and no others.
     pub(super) budget: Option<Object<'a>>,
     /// The workload's Pod objects in the input, except terminating and finished ones.
@@ -87,26 +87,26 @@ pub(super) struct App<'a> {
 
 impl<'a> App<'a> {
     /// Iterates over the regular containers and native sidecars, but not the other init containers.
-    pub(super) fn containers(&self) -> impl Iterator<Item = At<'a>> + Clone + use<'a> {
+    pub(super) fn containers(&self) -> impl Iterator<Item = YamlRef<'a>> + Clone + use<'a> {
         // Since Kubernetes 1.29, an init container with `restartPolicy: Always` runs alongside the regular containers.
-        let sidecar = |at: &At<'a>| at.text_at("restartPolicy") == Some("Always");
-        self.pod.list("containers").chain(self.pod.list("initContainers").filter(sidecar))
+        let sidecar = |at: &YamlRef<'a>| at.text_at("restartPolicy") == Some("Always");
+        self.pod.items_at("containers").chain(self.pod.items_at("initContainers").filter(sidecar))
     }
 
     /// Which of the workload's pods a selector in `namespace` matches. Live pods can have labels that their template
     /// lacks.
-    fn selection(&self, namespace: &str, selector: &Selector) -> Selection {
+    fn match_selector(&self, namespace: &str, selector: &Selector) -> SelectedPods {
         if self.object.namespace != namespace {
-            return Selection::None;
+            return SelectedPods::None;
         }
         // The labels of a workload that is known only by its pods are those of the first pod.
         if self.object.kind != Kind::Pod && selector.fits(&self.labels) {
-            return Selection::All;
+            return SelectedPods::All;
         }
         match self.pods.iter().filter(|pod| selector.fits(&pod.labels())).count() {
-            0 => Selection::None,
-            count if count == self.pods.len() => Selection::All,
-            count => Selection::Some(count),
+            0 => SelectedPods::None,
+            count if count == self.pods.len() => SelectedPods::All,
+            count => SelectedPods::Some(count),
         }
     }
 
@@ -118,20 +118,20 @@ impl<'a> App<'a> {
 
 /// How many of a workload's pods a selector matches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Selection {
+enum SelectedPods {
     None,
     Some(usize),
     All,
 }
 
 /// The name of a container's image, without registry, path, tag and digest.
-fn image_name(container: At<'_>) -> &str {
+fn image_name(container: YamlRef<'_>) -> &str {
     let reference = container.text_at("image").unwrap_or_default().split('@').next().unwrap_or_default();
     reference.rsplit('/').next().and_then(|name| name.split(':').next()).unwrap_or_default()
 }
 
 /// An RFC 3339 timestamp in seconds since the Unix epoch.
-fn timestamp(at: At<'_>) -> Option<u64> {
+fn unix_seconds(at: YamlRef<'_>) -> Option<u64> {
     let time = humantime::parse_rfc3339_weak(at.text()?).ok()?;
     Some(time.duration_since(std::time::UNIX_EPOCH).ok()?.as_secs())
 }

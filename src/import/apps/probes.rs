@@ -1,10 +1,10 @@
 //! Imports a workload's probes, and measures its start-up time from its live pods.
 
-use super::{App, timestamp};
-use crate::import::gaps::{Gap, Topic};
-use crate::import::node::{At, Spot};
+use super::{App, unix_seconds};
+use crate::import::gaps::{Gap, GapSubject};
 use crate::import::objects::Object;
-use crate::import::sheet::seconds;
+use crate::import::tables::toml_seconds;
+use crate::import::tree::{Location, YamlRef};
 
 /// The longest start-up that is measured, in seconds beyond what the probes allow; an estimate. A pod that became Ready
 /// later is assumed to have recovered from a failure.
@@ -15,7 +15,7 @@ const ASSUMED_START_UP: &str = "{ uniform = [\"500ms\", \"2s\"] }";
 /// The timing of a probe, in seconds and counts.
 #[derive(Clone, Copy, Debug)]
 struct Probe<'a> {
-    at: At<'a>,
+    at: YamlRef<'a>,
     initial_delay: u64,
     period: u64,
     successes: u64,
@@ -25,13 +25,13 @@ struct Probe<'a> {
 impl<'a> Probe<'a> {
     /// Returns the slowest probe named `field` among the containers. A pod is Ready only once all its containers are.
     fn slowest(app: &App<'a>, field: &str) -> Option<Probe<'a>> {
-        let probes = app.containers().filter_map(|container| container.key(field)).map(Probe::new);
+        let probes = app.containers().filter_map(|container| container.field(field)).map(Probe::new);
         probes.max_by_key(|probe| probe.initial_delay + probe.period * probe.successes)
     }
 
     /// Reads a probe. Source of the defaults: kubernetes `pkg/apis/core/v1/defaults.go`, `SetDefaults_Probe`.
-    fn new(at: At<'a>) -> Probe<'a> {
-        let number = |field, default| given(at, field).unwrap_or(default).min(i32::MAX as u64);
+    fn new(at: YamlRef<'a>) -> Probe<'a> {
+        let number = |field, default| nonzero_field(at, field).unwrap_or(default).min(i32::MAX as u64);
         Probe {
             at,
             initial_delay: number("initialDelaySeconds", 0),
@@ -42,16 +42,16 @@ impl<'a> Probe<'a> {
     }
 
     /// The earliest time after the container's start at which the probe can reach its failure threshold.
-    const fn patience(self) -> u64 {
+    const fn seconds_until_failure(self) -> u64 {
         self.initial_delay + self.period * (self.failures - 1)
     }
 
     /// The probe as an inline table with the keys that differ from the defaults.
     fn to_toml(self) -> String {
-        let time = |field| given(self.at, field).map(seconds);
-        let count = |field| given(self.at, field).map(|count| count.min(1000).to_string());
+        let time = |field| nonzero_field(self.at, field).map(toml_seconds);
+        let count = |field| nonzero_field(self.at, field).map(|count| count.min(1000).to_string());
         let keys = [
-            ("initial_delay", (self.initial_delay > 0).then(|| seconds(self.initial_delay))),
+            ("initial_delay", (self.initial_delay > 0).then(|| toml_seconds(self.initial_delay))),
             ("period", time("periodSeconds")),
             ("timeout", time("timeoutSeconds")),
             ("success_threshold", count("successThreshold")),
@@ -63,47 +63,51 @@ impl<'a> Probe<'a> {
 }
 
 /// Reads a numeric field of a probe. Zero means the default, so it gives `None`.
-fn given(probe: At<'_>, field: &str) -> Option<u64> {
-    probe.count_at(field).filter(|count| *count > 0)
+fn nonzero_field(probe: YamlRef<'_>, field: &str) -> Option<u64> {
+    probe.u64_at(field).filter(|count| *count > 0)
 }
 
 /// Bounds on the time from a container's start until it serves, in seconds.
 #[derive(Clone, Copy, Debug)]
-struct StartUp {
+struct StartUpBounds {
     least: u64,
     most: u64,
     /// The pod condition that the start-up time bounds come from.
-    spot: Spot,
+    spot: Location,
 }
 
 /// Sets `readiness`, `liveness`, `startup` and `start_up` once the workload has its clients.
-pub(in crate::import) fn rows(app: &mut App<'_>) {
+pub(in crate::import) fn add_probe_rows(app: &mut App<'_>) {
     let [readiness, liveness, startup] =
         ["readinessProbe", "livenessProbe", "startupProbe"].map(|field| Probe::slowest(app, field));
-    app.table.gaps.extend(undefined_port(app));
-    let measured = measure(&app.pods, readiness, startup);
+    app.table.gaps.extend(undefined_port_gap(app));
+    let measured = measure_start_up(&app.pods, readiness, startup);
     // A startup probe suspends the liveness probe until the container has started.
     let restarts = if startup.is_some() { "startup" } else { "liveness" };
     for (key, probe) in [("readiness", readiness), ("liveness", liveness), ("startup", startup)] {
         let Some(probe) = probe else { continue };
         // A simulated container fails every probe until it serves, but the real one survived its slow start. Delay the
         // probe so that it does not kill the container.
-        match measured.filter(|start_up| key == restarts && start_up.most > probe.patience()) {
-            Some(start_up) => app.table.guessed(
+        match measured.filter(|start_up| key == restarts && start_up.most > probe.seconds_until_failure()) {
+            Some(start_up) => app.table.add_assumed(
                 key,
                 Probe { initial_delay: start_up.most, ..probe }.to_toml(),
                 "initial delay raised to `start_up`, because the live pods pass this probe before they are Ready",
             ),
-            None => app.table.taken(key, probe.to_toml(), probe.at.spot()),
+            None => app.table.add_from_input(key, probe.to_toml(), probe.at.location()),
         }
     }
     match measured {
-        Some(StartUp { least, most, spot }) => {
-            app.table.taken("start_up", format!("{{ uniform = [{}, {}] }}", seconds(least), seconds(most)), spot);
+        Some(StartUpBounds { least, most, spot }) => {
+            app.table.add_from_input(
+                "start_up",
+                format!("{{ uniform = [{}, {}] }}", toml_seconds(least), toml_seconds(most)),
+                spot,
+            );
         }
         None if app.has_clients() => {
             let reason = "manifests do not specify start-up times; live pods with a readiness probe show them";
-            app.table.guessed("start_up", ASSUMED_START_UP, reason);
+            app.table.add_assumed("start_up", ASSUMED_START_UP, reason);
         }
         None => {}
     }
@@ -113,37 +117,42 @@ pub(in crate::import) fn rows(app: &mut App<'_>) {
 /// kubelet discards every result of such a probe. Live pods show whether they are Ready, so they are not reported.
 ///
 /// Sources: kubernetes `pkg/probe/util.go`, `ResolveContainerPort`; `pkg/kubelet/prober/worker.go`, `doProbe`.
-fn undefined_port(app: &App<'_>) -> Option<Gap> {
-    const PORTS: [&str; 4] = [
+fn undefined_port_gap(app: &App<'_>) -> Option<Gap> {
+    const PROBE_PORT_PATHS: [&str; 4] = [
         "readinessProbe.httpGet.port",
         "readinessProbe.tcpSocket.port",
         "startupProbe.httpGet.port",
         "startupProbe.tcpSocket.port",
     ];
-    if !app.pods.is_empty() && app.pods.iter().all(|pod| pod.at.key("status").is_some()) || app.replicas.value == 0 {
+    if !app.pods.is_empty() && app.pods.iter().all(|pod| pod.at.field("status").is_some()) || app.replicas.value == 0 {
         return None;
     }
     let port = app.containers().find_map(|container| {
-        let is_defined = |port: &At<'_>| container.list("ports").any(|it| it.text_at("name") == port.text());
-        let is_name = |port: &At<'_>| port.whole().is_none() && port.text().is_some_and(|it| !it.contains(['$', '{']));
-        PORTS.iter().filter_map(|path| container.get(path)).find(|port| is_name(port) && !is_defined(port))
+        let is_defined = |port: &YamlRef<'_>| container.items_at("ports").any(|it| it.text_at("name") == port.text());
+        let is_name =
+            |port: &YamlRef<'_>| port.as_int().is_none() && port.text().is_some_and(|it| !it.contains(['$', '{']));
+        PROBE_PORT_PATHS.iter().filter_map(|path| container.get(path)).find(|port| is_name(port) && !is_defined(port))
     })?;
     let message = format!(
         "a probe of {} uses the port name `{}`, which its container does not define, so the pods never become Ready; \
          they are simulated as healthy",
-        app.object.title(),
+        app.object.display_name(),
         port.text()?
     );
     let fix = "give one of the container's `ports` that name, or use the port number in the probe";
-    Some(Gap::of(Topic::Field("port"), &app.object, message, fix).at(port.spot()))
+    Some(Gap::in_object(GapSubject::Field("port"), &app.object, message, fix).with_location(port.location()))
 }
 
 /// Estimates the start-up time from the median live pod. `None` without a readiness or startup probe, because the pod
 /// is then Ready before it serves.
-fn measure(pods: &[Object<'_>], readiness: Option<Probe<'_>>, startup: Option<Probe<'_>>) -> Option<StartUp> {
+fn measure_start_up(
+    pods: &[Object<'_>],
+    readiness: Option<Probe<'_>>,
+    startup: Option<Probe<'_>>,
+) -> Option<StartUpBounds> {
     let last = readiness.or(startup)?;
-    let allowed = last.initial_delay + startup.map_or(0, Probe::patience);
-    let mut samples: Vec<(u64, Spot)> =
+    let allowed = last.initial_delay + startup.map_or(0, Probe::seconds_until_failure);
+    let mut samples: Vec<(u64, Location)> =
         pods.iter().filter(|pod| !predates_probes(pod)).filter_map(time_to_ready).collect();
     samples.retain(|(time, _)| *time <= LONGEST_START_UP + allowed);
     samples.sort();
@@ -153,25 +162,25 @@ fn measure(pods: &[Object<'_>], readiness: Option<Probe<'_>>, startup: Option<Pr
     let most = time.saturating_sub(last.period * (last.successes - 1)).max(1);
     let least = most.saturating_sub(last.period);
     // If the very first probe passed, the container may have served at any time before that probe.
-    Some(StartUp { least: if least < last.initial_delay { 0 } else { least }, most, spot })
+    Some(StartUpBounds { least: if least < last.initial_delay { 0 } else { least }, most, spot })
 }
 
 /// Whether the pod comes from an earlier template that had no readiness or startup probe.
 fn predates_probes(pod: &Object<'_>) -> bool {
-    let mut containers = pod.at.list("spec.containers").chain(pod.at.list("spec.initContainers"));
+    let mut containers = pod.at.items_at("spec.containers").chain(pod.at.items_at("spec.initContainers"));
     pod.at.get("metadata.uid").is_some()
-        && containers.all(|it| it.key("readinessProbe").or(it.key("startupProbe")).is_none())
+        && containers.all(|it| it.field("readinessProbe").or(it.field("startupProbe")).is_none())
 }
 
 /// Seconds from the start of a pod's containers until all containers were ready, and the location of that condition.
-fn time_to_ready(pod: &Object<'_>) -> Option<(u64, Spot)> {
+fn time_to_ready(pod: &Object<'_>) -> Option<(u64, Location)> {
     // Unlike `Ready`, `ContainersReady` does not wait for readiness gates.
-    let condition = |kind| pod.at.list("status.conditions").find(|it| it.text_at("type") == Some(kind));
+    let condition = |kind| pod.at.items_at("status.conditions").find(|it| it.text_at("type") == Some(kind));
     let ready = condition("ContainersReady").or_else(|| condition("Ready"));
-    let ready = ready.filter(|it| it.text_at("status") == Some("True"))?.key("lastTransitionTime")?;
-    let containers = pod.at.list("status.containerStatuses");
-    let starts = containers.clone().filter_map(|it| timestamp(it.get("state.running.startedAt")?));
-    let has_restarted = containers.filter_map(|it| it.count_at("restartCount")).any(|count| count > 0);
+    let ready = ready.filter(|it| it.text_at("status") == Some("True"))?.field("lastTransitionTime")?;
+    let containers = pod.at.items_at("status.containerStatuses");
+    let starts = containers.clone().filter_map(|it| unix_seconds(it.get("state.running.startedAt")?));
+    let has_restarted = containers.filter_map(|it| it.u64_at("restartCount")).any(|count| count > 0);
     let started = if has_restarted { starts.max() } else { starts.min() }?;
-    Some((timestamp(ready)?.checked_sub(started)?, ready.spot()))
+    Some((unix_seconds(ready)?.checked_sub(started)?, ready.location()))
 }

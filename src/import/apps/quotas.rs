@@ -2,16 +2,16 @@
 
 use super::label_index::LabelIndex;
 use super::{App, limit_ranges};
-use crate::import::gaps::{Gap, Topic};
+use crate::import::gaps::{Gap, GapSubject};
 use crate::import::kinds::Kind;
-use crate::import::node::At;
 use crate::import::objects::Object;
-use crate::import::quantity::{mebibytes, millicores};
-use crate::import::sheet::{Table, quoted};
+use crate::import::quantity::{parse_mebibytes, parse_millicores};
+use crate::import::tables::{Table, toml_string};
+use crate::import::tree::YamlRef;
 
 /// The resource that a ResourceQuota's hard limit applies to.
 #[derive(Clone, Copy, Debug)]
-enum Counted {
+enum QuotaResource {
     Pods,
     /// The containers' requests for `cpu` or `memory`.
     Requests(&'static str),
@@ -19,46 +19,50 @@ enum Counted {
     Limits(&'static str),
 }
 
-impl Counted {
+impl QuotaResource {
     /// Parses a key of `spec.hard`. Source: kubernetes `pkg/quota/v1/evaluator/core/pods.go`, `podResources`.
-    fn of(key: &str) -> Option<Counted> {
+    fn of(key: &str) -> Option<QuotaResource> {
         match key {
-            "pods" | "count/pods" => Some(Counted::Pods),
-            "cpu" | "requests.cpu" => Some(Counted::Requests("cpu")),
-            "memory" | "requests.memory" => Some(Counted::Requests("memory")),
-            "limits.cpu" => Some(Counted::Limits("cpu")),
-            "limits.memory" => Some(Counted::Limits("memory")),
+            "pods" | "count/pods" => Some(QuotaResource::Pods),
+            "cpu" | "requests.cpu" => Some(QuotaResource::Requests("cpu")),
+            "memory" | "requests.memory" => Some(QuotaResource::Requests("memory")),
+            "limits.cpu" => Some(QuotaResource::Limits("cpu")),
+            "limits.memory" => Some(QuotaResource::Limits("memory")),
             _ => None,
         }
     }
 
     /// Parses a quantity into pods, millicores or MiB.
-    fn amount(self, at: At<'_>) -> Option<u64> {
+    fn parse_amount(self, at: YamlRef<'_>) -> Option<u64> {
         match self {
             // A count may have a suffix, such as `5k`. Parsing it as a CPU quantity gives it in thousandths.
-            Counted::Pods => at
-                .whole()
+            QuotaResource::Pods => at
+                .as_int()
                 .and_then(|count| u64::try_from(count).ok())
-                .or_else(|| at.text().and_then(millicores).map(|thousandths| u64::from(thousandths) / 1000)),
-            Counted::Requests("cpu") | Counted::Limits("cpu") => at.text().and_then(millicores).map(u64::from),
-            Counted::Requests(_) | Counted::Limits(_) => at.text().and_then(mebibytes).map(u64::from),
+                .or_else(|| at.text().and_then(parse_millicores).map(|thousandths| u64::from(thousandths) / 1000)),
+            QuotaResource::Requests("cpu") | QuotaResource::Limits("cpu") => {
+                at.text().and_then(parse_millicores).map(u64::from)
+            }
+            QuotaResource::Requests(_) | QuotaResource::Limits(_) => at.text().and_then(parse_mebibytes).map(u64::from),
         }
     }
 
     /// Returns how much of the quota one new pod uses. `None` if a container does not declare the resource, which a
     /// quota rejects. Source: kubernetes `pkg/quota/v1/evaluator/core/pods.go`, `Constraints`.
-    fn used_by(self, app: &App<'_>, ranges: &[&Object<'_>]) -> Option<u64> {
-        let containers = |resource| app.containers().map(move |it| limit_ranges::admitted(it, resource, ranges));
+    fn usage_per_pod(self, app: &App<'_>, ranges: &[&Object<'_>]) -> Option<u64> {
+        let containers =
+            |resource| app.containers().map(move |it| limit_ranges::with_limit_range_defaults(it, resource, ranges));
         match self {
-            Counted::Pods => Some(1),
-            Counted::Requests(resource) => {
+            QuotaResource::Pods => Some(1),
+            QuotaResource::Requests(resource) => {
                 let row = app.table.rows.iter().find(|row| row.key == resource);
                 let is_declared =
-                    app.pod.key("resources").is_some() || containers(resource).all(|it| it.request.is_some());
+                    app.pod.field("resources").is_some() || containers(resource).all(|it| it.request.is_some());
                 is_declared.then(|| row.and_then(|row| row.value.parse().ok()).unwrap_or(0))
             }
-            Counted::Limits(resource) => {
-                let of_pod = app.pod.get("resources.limits").and_then(|limits| self.amount(limits.key(resource)?));
+            QuotaResource::Limits(resource) => {
+                let of_pod =
+                    app.pod.get("resources.limits").and_then(|limits| self.parse_amount(limits.field(resource)?));
                 of_pod.or_else(|| containers(resource).map(|it| it.limit.map(u64::from)).sum())
             }
         }
@@ -66,7 +70,7 @@ impl Counted {
 }
 
 /// The `[[resource_quota]]` tables, each with its namespace, sorted by namespace.
-pub(in crate::import) fn tables<'a>(
+pub(in crate::import) fn quota_tables<'a>(
     objects: &[Object<'a>],
     apps: &[App<'_>],
     gaps: &mut Vec<Gap>,
@@ -76,46 +80,57 @@ pub(in crate::import) fn tables<'a>(
     for objects in objects.chunk_by(|one, other| one.namespace == other.namespace) {
         let of_kind = |kind: Kind| objects.iter().filter(move |object| object.kind == kind);
         let Some(first) = of_kind(Kind::Quota).chain(of_kind(Kind::LimitRange)).next() else { continue };
-        let apps: Vec<&App<'_>> = labels.all(first.namespace).iter().map(|index| &apps[*index]).collect();
-        let namespace = Namespace { apps, ranges: of_kind(Kind::LimitRange).collect() };
-        let mut own: Vec<Table> = namespace.ranges.iter().filter_map(|range| namespace.limit_range(range)).collect();
-        of_kind(Kind::Quota).for_each(|quota| own.extend(namespace.quota(quota, gaps)));
+        let apps: Vec<&App<'_>> = labels.in_namespace(first.namespace).iter().map(|index| &apps[*index]).collect();
+        let namespace = NamespaceScope { apps, ranges: of_kind(Kind::LimitRange).collect() };
+        let mut own: Vec<Table> =
+            namespace.ranges.iter().filter_map(|range| namespace.limit_range_table(range)).collect();
+        of_kind(Kind::Quota).for_each(|quota| own.extend(namespace.resource_quota_tables(quota, gaps)));
         tables.extend(own.into_iter().map(|table| (first.namespace, table)));
     }
     tables
 }
 
 /// The workloads and LimitRanges of one namespace.
-struct Namespace<'n, 'a> {
+struct NamespaceScope<'n, 'a> {
     apps: Vec<&'n App<'a>>,
     ranges: Vec<&'n Object<'a>>,
 }
 
-impl Namespace<'_, '_> {
+impl NamespaceScope<'_, '_> {
     /// Models a LimitRange as a quota of zero for the workloads whose new pods it rejects.
-    fn limit_range(&self, range: &Object<'_>) -> Option<Table> {
-        let rejected = self.apps.iter().filter(|app| limit_ranges::rejects(range, &self.ranges, app.pod));
+    fn limit_range_table(&self, range: &Object<'_>) -> Option<Table> {
+        let rejected = self.apps.iter().filter(|app| limit_ranges::rejects_pod(range, &self.ranges, app.pod));
         let name = format!("{}/{}", range.namespace, range.name);
-        let mut table = table(range, &name, 0, rejected.map(|app| (*app, 1)))?;
-        table.taken("kind", "\"LimitRange\"", range.at.spot());
+        let mut table = quota_table(range, &name, 0, rejected.map(|app| (*app, 1)))?;
+        table.add_from_input("kind", "\"LimitRange\"", range.at.location());
         Some(table)
     }
 
-    fn quota(&self, quota: &Object<'_>, gaps: &mut Vec<Gap>) -> Vec<Table> {
+    fn resource_quota_tables(&self, quota: &Object<'_>, gaps: &mut Vec<Gap>) -> Vec<Table> {
         let mut tables = Vec::new();
-        let is_scoped = quota.at.list("spec.scopes").next().is_some() || quota.at.get("spec.scopeSelector").is_some();
-        for (key, at) in quota.at.get("spec.hard").into_iter().flat_map(At::entries) {
-            let Some((counted, hard)) = Counted::of(key).and_then(|it| Some((it, it.amount(at)?))) else { continue };
-            let used = quota.at.get("status.used").and_then(|used| counted.amount(used.key(key)?));
+        let is_scoped =
+            quota.at.items_at("spec.scopes").next().is_some() || quota.at.get("spec.scopeSelector").is_some();
+        for (key, at) in quota.at.get("spec.hard").into_iter().flat_map(YamlRef::entries) {
+            let Some((counted, hard)) = QuotaResource::of(key).and_then(|it| Some((it, it.parse_amount(at)?))) else {
+                continue;
+            };
+            let used = quota.at.get("status.used").and_then(|used| counted.parse_amount(used.field(key)?));
             if !is_scoped {
                 // A pod that does not declare the resource is rejected, so model it as exceeding the quota by itself.
                 let per_pod =
-                    self.apps.iter().map(|app| (*app, counted.used_by(app, &self.ranges).unwrap_or(hard + 1)));
-                tables.extend(table(quota, &format!("{}/{} ({key})", quota.namespace, quota.name), hard, per_pod));
+                    self.apps.iter().map(|app| (*app, counted.usage_per_pod(app, &self.ranges).unwrap_or(hard + 1)));
+                tables.extend(quota_table(
+                    quota,
+                    &format!("{}/{} ({key})", quota.namespace, quota.name),
+                    hard,
+                    per_pod,
+                ));
             } else if hard > 0 && used.is_some_and(|used| used >= hard) {
-                let message = format!("{} is used up, and quotas with scopes are not simulated", quota.title());
+                let message = format!("{} is used up, and quotas with scopes are not simulated", quota.display_name());
                 let fix = "raise the quota, so that a replacement pod fits while the evicted pod terminates";
-                gaps.push(Gap::of(Topic::Field("scopes"), quota, message, fix).at(at.spot()));
+                gaps.push(
+                    Gap::in_object(GapSubject::Field("scopes"), quota, message, fix).with_location(at.location()),
+                );
             }
         }
         tables
@@ -123,16 +138,16 @@ impl Namespace<'_, '_> {
 }
 
 /// A `[[resource_quota]]` table, unless it would apply to no workload.
-fn table<'n>(
+fn quota_table<'n>(
     object: &Object<'_>,
     name: &str,
     hard: u64,
     per_pod: impl Iterator<Item = (&'n App<'n>, u64)>,
 ) -> Option<Table> {
     let per_pod: Vec<String> = per_pod.map(|(app, amount)| format!("{} = {amount}", app.name)).collect();
-    let (mut table, spot) = (Table::new("[[resource_quota]]"), object.at.spot());
-    table.taken("name", quoted(name), spot);
-    table.taken("hard", hard, spot);
-    table.taken("per_pod", format!("{{ {} }}", per_pod.join(", ")), spot);
+    let (mut table, spot) = (Table::new("[[resource_quota]]"), object.at.location());
+    table.add_from_input("name", toml_string(name), spot);
+    table.add_from_input("hard", hard, spot);
+    table.add_from_input("per_pod", format!("{{ {} }}", per_pod.join(", ")), spot);
     (!per_pod.is_empty()).then_some(table)
 }

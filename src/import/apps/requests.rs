@@ -1,9 +1,9 @@
 //! The CPU and memory that the scheduler reserves for a pod.
 
 use super::App;
-use super::lookup::Lookup;
-use crate::import::node::At;
-use crate::import::quantity::{mebibytes, millicores};
+use super::lookup::ObjectIndex;
+use crate::import::quantity::{parse_mebibytes, parse_millicores};
+use crate::import::tree::YamlRef;
 
 /// A resource that the simulated scheduler accounts for.
 #[derive(Clone, Copy, Debug)]
@@ -22,38 +22,39 @@ impl Resource {
     }
 
     /// Reads the resource's amount from the resource list at `path`, in millicores or MiB.
-    fn amount(self, at: At<'_>, path: &str) -> Option<u32> {
-        let text = at.get(path)?.key(self.key())?.text()?;
+    fn amount(self, at: YamlRef<'_>, path: &str) -> Option<u32> {
+        let text = at.get(path)?.field(self.key())?.text()?;
         match self {
-            Resource::Cpu => millicores(text),
-            Resource::Memory => mebibytes(text),
+            Resource::Cpu => parse_millicores(text),
+            Resource::Memory => parse_mebibytes(text),
         }
     }
 
     /// The request in `resources`, which defaults to the limit.
-    fn requested_by(self, owner: At<'_>) -> Option<u32> {
+    fn requested_by(self, owner: YamlRef<'_>) -> Option<u32> {
         self.amount(owner, "resources.requests").or_else(|| self.amount(owner, "resources.limits"))
     }
 }
 
 /// Sets the workload's `cpu` and `memory` requests.
-pub(super) fn rows(app: &mut App<'_>, lookup: &Lookup<'_>) {
+pub(super) fn add_request_rows(app: &mut App<'_>, lookup: &ObjectIndex<'_>) {
     for resource in [Resource::Cpu, Resource::Memory] {
         if app.containers().next().is_none() {
             // A custom resource has no containers; operators read its top-level `resources`.
-            if let Some((amount, at)) = resource.requested_by(app.pod).zip(app.pod.key("resources")) {
-                app.table.taken(resource.key(), amount, at.spot());
+            if let Some((amount, at)) = resource.requested_by(app.pod).zip(app.pod.field("resources")) {
+                app.table.add_from_input(resource.key(), amount, at.location());
             }
             continue;
         }
-        let default = container_default(resource, app.object.namespace, lookup);
+        let default = limit_range_default_request(resource, app.object.namespace, lookup);
         // Admission can add containers or raise requests, and will do the same to a replacement pod.
-        let live = app.pods.iter().filter_map(|pod| pod.at.key("spec"));
+        let live = app.pods.iter().filter_map(|pod| pod.at.field("spec"));
         let (amount, pod) = live.fold((pod_request(resource, app.pod, default), app.pod), |largest, pod| {
             Some((pod_request(resource, pod, default), pod)).filter(|own| own.0 > largest.0).unwrap_or(largest)
         });
-        let declared = pod.key("resources").or_else(|| pod.list("containers").find_map(|it| it.key("resources")));
-        app.table.taken(resource.key(), amount, declared.unwrap_or(pod).spot());
+        let declared =
+            pod.field("resources").or_else(|| pod.items_at("containers").find_map(|it| it.field("resources")));
+        app.table.add_from_input(resource.key(), amount, declared.unwrap_or(pod).location());
     }
 }
 
@@ -61,19 +62,19 @@ pub(super) fn rows(app: &mut App<'_>, lookup: &Lookup<'_>) {
 ///
 /// Sources: kubernetes `staging/src/k8s.io/component-helpers/resource/helpers.go`, `PodRequests`;
 /// `pkg/apis/core/v1/defaults.go`, `defaultPodRequests`.
-fn pod_request(resource: Resource, pod: At<'_>, default: Option<u32>) -> u32 {
-    let request = |container: At<'_>| resource.requested_by(container).or(default).unwrap_or(0);
+fn pod_request(resource: Resource, pod: YamlRef<'_>, default: Option<u32>) -> u32 {
+    let request = |container: YamlRef<'_>| resource.requested_by(container).or(default).unwrap_or(0);
     // An init container runs beside the native sidecars that are declared before it.
     let (mut sidecars, mut initializing) = (0_u32, 0_u32);
-    for container in pod.list("initContainers") {
+    for container in pod.items_at("initContainers") {
         let total = sidecars.saturating_add(request(container));
         initializing = initializing.max(total);
         if container.text_at("restartPolicy") == Some("Always") {
             sidecars = total;
         }
     }
-    let running = pod.list("containers").map(request).fold(sidecars, u32::saturating_add);
-    let mut containers = pod.list("containers").chain(pod.list("initContainers"));
+    let running = pod.items_at("containers").map(request).fold(sidecars, u32::saturating_add);
+    let mut containers = pod.items_at("containers").chain(pod.items_at("initContainers"));
     let pod_level = match containers.any(|container| resource.requested_by(container).is_some()) {
         true => resource.amount(pod, "resources.requests"),
         false => resource.requested_by(pod),
@@ -86,10 +87,10 @@ fn pod_request(resource: Resource, pod: At<'_>, default: Option<u32>) -> u32 {
 /// LimitRanges applies, so this returns the largest request.
 ///
 /// Source: kubernetes `pkg/apis/core/v1/defaults.go`, `SetDefaults_LimitRangeItem`.
-fn container_default(resource: Resource, namespace: &str, lookup: &Lookup<'_>) -> Option<u32> {
-    let ranges = lookup.all("LimitRange").filter(|range| range.namespace == namespace);
+fn limit_range_default_request(resource: Resource, namespace: &str, lookup: &ObjectIndex<'_>) -> Option<u32> {
+    let ranges = lookup.all_of_kind("LimitRange").filter(|range| range.namespace == namespace);
     ranges
-        .flat_map(|range| range.at.list("spec.limits"))
+        .flat_map(|range| range.at.items_at("spec.limits"))
         .filter(|item| item.text_at("type") == Some("Container"))
         .filter_map(|item| ["defaultRequest", "default", "max", "min"].iter().find_map(|it| resource.amount(item, it)))
         .max()

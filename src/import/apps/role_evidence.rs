@@ -3,17 +3,17 @@
 //! `rollproof advise` adds replicas only where the role allows it. A second replica of a database splits its data,
 //! whereas a server that is mistaken for a database only gets less advice, so weak evidence counts against `stateless`.
 
-use super::lookup::Lookup;
-use super::services::{Purpose, Service};
-use super::{App, Shape, image_name, roles};
+use super::lookup::ObjectIndex;
+use super::services::{PortPurpose, Service};
+use super::{App, WorkloadKind, client_exemptions, image_name};
 use crate::import::kinds::Kind;
-use crate::import::node::At;
-use crate::import::sheet::quoted;
-use crate::world::spec::Role;
+use crate::import::tables::toml_string;
+use crate::import::tree::YamlRef;
+use crate::world::spec::WorkloadRole;
 
 /// How to recognize the stateful software products that share one role.
-struct Products {
-    role: Role,
+struct StatefulProducts {
+    role: WorkloadRole,
     /// A description such as "a data store", for the comment in the scenario.
     noun: &'static str,
     /// Words in the names of the products' images, programs and workloads, separated by spaces.
@@ -24,17 +24,17 @@ struct Products {
     variables: &'static [&'static str],
 }
 
-const STATEFUL: [Products; 2] = [
-    Products {
-        role: Role::QuorumMember,
+const STATEFUL_PRODUCTS: [StatefulProducts; 2] = [
+    StatefulProducts {
+        role: WorkloadRole::QuorumMember,
         noun: "a quorum system",
         names: "etcd zookeeper vault openbao consul kafka redpanda nats cockroach cockroachdb galera sentinel keeper \
                 tikv rqlite",
         ports: &[2181, 2379, 2380, 2888, 4222, 8201, 8300, 9092, 26257, 26379],
         variables: &["ZOO_MY_ID", "KAFKA_BROKER_ID", "KAFKA_NODE_ID"],
     },
-    Products {
-        role: Role::DataStore,
+    StatefulProducts {
+        role: WorkloadRole::DataStore,
         noun: "a data store",
         names: "postgres postgresql postgis pgvector timescaledb spilo mysql mysqld mariadb percona mssql sqlserver \
                 redis redisslave valkey keydb dragonfly memcached hazelcast mongo mongod mongodb cassandra scylla \
@@ -46,83 +46,89 @@ const STATEFUL: [Products; 2] = [
     },
 ];
 /// Words in the names of programs that accompany a stateful product and keep none of its data.
-const COMPANIONS: &str = "exporter proxy sqlproxy cloudsql pgbouncer pgpool pgcat proxysql haproxy twemproxy mcrouter \
-    envoy router mongos gateway operator controller adapter admin ui console dashboard dashboards express commander \
-    insight client cli agent injector webhook csi k8s template dataplane reloader connect connector consumer producer \
-    bridge registry rest api backup";
+const STATELESS_HELPER_WORDS: &str = "exporter proxy sqlproxy cloudsql pgbouncer pgpool pgcat proxysql haproxy \
+    twemproxy mcrouter envoy router mongos gateway operator controller adapter admin ui console dashboard dashboards \
+    express commander insight client cli agent injector webhook csi k8s template dataplane reloader connect connector \
+    consumer producer bridge registry rest api backup";
 /// Applications that keep their state in the process or in an embedded database unless they are set up for clustering.
-const SINGLE_INSTANCE: &str = "jenkins grafana gitea forgejo vaultwarden nexus sonarqube n8n jupyterhub alertmanager \
-    pushgateway zipkin jaeger mailhog";
+const SINGLE_INSTANCE_APPS: &str = "jenkins grafana gitea forgejo vaultwarden nexus sonarqube n8n jupyterhub \
+    alertmanager pushgateway zipkin jaeger mailhog";
 /// Words in the names of programs that act on their own, so that a second replica would repeat each action.
-const CONTROLLERS: &str = "controller operator scheduler autoscaler cron beat celerybeat singleton";
+const CONTROLLER_WORDS: &str = "controller operator scheduler autoscaler cron beat celerybeat singleton";
 /// Words in the names of controllers whose replicas serve requests independently.
-const SERVING_CONTROLLERS: &str = "ingress gateway admission webhook";
+const SERVING_CONTROLLER_WORDS: &str = "ingress gateway admission webhook";
 /// Volume sources that only one node can mount for writing.
 const BLOCK_DEVICES: [&str; 6] = ["awsElasticBlockStore", "gcePersistentDisk", "azureDisk", "iscsi", "rbd", "fc"];
 
 /// A workload's inferred role and the evidence for that role.
-struct Evidence {
-    role: Role,
+struct RoleEvidence {
+    role: WorkloadRole,
     reason: String,
 }
 
-impl Evidence {
-    fn new(role: Role, reason: impl Into<String>) -> Evidence {
-        Evidence { role, reason: reason.into() }
+impl RoleEvidence {
+    fn new(role: WorkloadRole, reason: impl Into<String>) -> RoleEvidence {
+        RoleEvidence { role, reason: reason.into() }
     }
 }
 
 /// Sets `role` on each workload that may not be stateless, once the workloads have their autoscalers and clients.
-pub(in crate::import) fn rows(apps: &mut [App<'_>], services: &[Service<'_>], lookup: &Lookup<'_>) {
-    let mut purposes: Vec<Vec<Purpose>> = vec![Vec::new(); apps.len()];
+pub(in crate::import) fn add_role_rows(apps: &mut [App<'_>], services: &[Service<'_>], lookup: &ObjectIndex<'_>) {
+    let mut purposes: Vec<Vec<PortPurpose>> = vec![Vec::new(); apps.len()];
     for service in services {
         service.apps.iter().for_each(|index| purposes[*index].push(service.purpose));
     }
     for (app, purposes) in apps.iter_mut().zip(purposes) {
-        if let Some(Evidence { role, reason }) = evidence(app, &purposes, lookup) {
-            app.table.guessed("role", quoted(role.name()), reason);
+        if let Some(RoleEvidence { role, reason }) = infer_role(app, &purposes, lookup) {
+            app.table.add_assumed("role", toml_string(role.name()), reason);
         }
     }
 }
 
 /// Returns the workload's role, or `None` if it appears stateless. `purposes` are the kinds of client of the Services
 /// that select the workload.
-fn evidence(app: &App<'_>, purposes: &[Purpose], lookup: &Lookup<'_>) -> Option<Evidence> {
-    if app.shape == Shape::DaemonSet {
-        return Some(Evidence::new(Role::AddOn, "a DaemonSet runs one pod on each node"));
+fn infer_role(app: &App<'_>, purposes: &[PortPurpose], lookup: &ObjectIndex<'_>) -> Option<RoleEvidence> {
+    if app.shape == WorkloadKind::DaemonSet {
+        return Some(RoleEvidence::new(WorkloadRole::AddOn, "a DaemonSet runs one pod on each node"));
     }
-    let is_served = purposes.iter().any(|purpose| *purpose != Purpose::Monitoring);
+    let is_served = purposes.iter().any(|purpose| *purpose != PortPurpose::Monitoring);
     let infrastructure = || {
-        if purposes.contains(&Purpose::Webhook) {
-            Some(Evidence::new(Role::Webhook, "the API server calls its Service as a webhook"))
-        } else if purposes.contains(&Purpose::AggregatedApi) {
-            Some(Evidence::new(Role::AddOn, "it serves an aggregated API"))
+        if purposes.contains(&PortPurpose::Webhook) {
+            Some(RoleEvidence::new(WorkloadRole::Webhook, "the API server calls its Service as a webhook"))
+        } else if purposes.contains(&PortPurpose::AggregatedApi) {
+            Some(RoleEvidence::new(WorkloadRole::AddOn, "it serves an aggregated API"))
         } else {
-            (app.object.namespace == "kube-system").then(|| Evidence::new(Role::AddOn, "it runs in kube-system"))
+            (app.object.namespace == "kube-system")
+                .then(|| RoleEvidence::new(WorkloadRole::AddOn, "it runs in kube-system"))
         }
     };
-    product(app)
-        .or_else(|| storage(app, lookup))
-        .or_else(|| singleton(app, is_served).map(|reason| Evidence::new(Role::Singleton, reason)))
+    role_from_product(app)
+        .or_else(|| role_from_storage(app, lookup))
+        .or_else(|| singleton_reason(app, is_served).map(|reason| RoleEvidence::new(WorkloadRole::Singleton, reason)))
         .or_else(infrastructure)
 }
 
 /// Finds a stateful product in any container, or else in the workload's name. Images are the strongest evidence.
-fn product(app: &App<'_>) -> Option<Evidence> {
-    let is_own = |container: &At<'_>| {
-        !has_word(image_name(*container), COMPANIONS)
-            && !has_word(container.text_at("name").unwrap_or_default(), COMPANIONS)
+fn role_from_product(app: &App<'_>) -> Option<RoleEvidence> {
+    let is_own = |container: &YamlRef<'_>| {
+        !has_word(image_name(*container), STATELESS_HELPER_WORDS)
+            && !has_word(container.text_at("name").unwrap_or_default(), STATELESS_HELPER_WORDS)
     };
     let containers = app.containers().filter(is_own);
-    let by_image = |container: At<'_>| named(product_name(container), "the image");
-    let by_program =
-        |container: At<'_>| named(container.list("command").next()?.text()?.rsplit('/').next()?, "the command");
-    let by_setting = |container: At<'_>| STATEFUL.iter().find_map(|products| setting(container, products));
+    let by_image = |container: YamlRef<'_>| role_from_name(product_name(container), "the image");
+    let by_program = |container: YamlRef<'_>| {
+        role_from_name(container.items_at("command").next()?.text()?.rsplit('/').next()?, "the command")
+    };
+    let by_setting = |container: YamlRef<'_>| {
+        STATEFUL_PRODUCTS.iter().find_map(|products| role_from_port_or_env(container, products))
+    };
     let by_kind = || {
         let is_custom = app.object.kind == Kind::Other;
-        is_custom.then(|| named(app.object.word, "the kind").or_else(|| named(app.object.group(), "the API group")))?
+        is_custom.then(|| {
+            role_from_name(app.object.word, "the kind").or_else(|| role_from_name(app.object.group(), "the API group"))
+        })?
     };
-    let by_name = || containers.clone().next().and_then(|_| named(app.object.name, "the name"));
+    let by_name = || containers.clone().next().and_then(|_| role_from_name(app.object.name, "the name"));
     (containers.clone().find_map(by_image))
         .or_else(|| containers.clone().find_map(by_program))
         .or_else(|| containers.clone().find_map(by_setting))
@@ -131,7 +137,7 @@ fn product(app: &App<'_>) -> Option<Evidence> {
 }
 
 /// The name of a container's image, or of its repository for an image such as `mssql/server`.
-fn product_name(container: At<'_>) -> &str {
+fn product_name(container: YamlRef<'_>) -> &str {
     match image_name(container) {
         "server" => container.text_at("image").and_then(|image| image.rsplit('/').nth(1)).unwrap_or_default(),
         name => name,
@@ -139,62 +145,64 @@ fn product_name(container: At<'_>) -> &str {
 }
 
 /// Returns evidence if `name` is that of a stateful product. `what` is its source, such as "the image".
-fn named(name: &str, what: &str) -> Option<Evidence> {
-    if has_word(name, COMPANIONS) {
+fn role_from_name(name: &str, what: &str) -> Option<RoleEvidence> {
+    if has_word(name, STATELESS_HELPER_WORDS) {
         return None;
     }
-    let is_database = || words(name).last().is_some_and(|word| word.ends_with("db") || word == "database");
-    let known = STATEFUL.iter().find(|products| has_word(name, products.names));
-    let products =
-        known.or_else(|| STATEFUL.iter().find(|products| products.role == Role::DataStore && is_database()))?;
-    Some(Evidence::new(products.role, format!("{what} `{name}` indicates {}", products.noun)))
+    let is_database = || name_words(name).last().is_some_and(|word| word.ends_with("db") || word == "database");
+    let known = STATEFUL_PRODUCTS.iter().find(|products| has_word(name, products.names));
+    let products = known.or_else(|| {
+        STATEFUL_PRODUCTS.iter().find(|products| products.role == WorkloadRole::DataStore && is_database())
+    })?;
+    Some(RoleEvidence::new(products.role, format!("{what} `{name}` indicates {}", products.noun)))
 }
 
 /// Returns evidence if the container has a port or an environment variable of one of `products`.
-fn setting(container: At<'_>, products: &Products) -> Option<Evidence> {
-    let is_metrics = |port: &At<'_>| port.text_at("name").is_some_and(|name| name.contains("metrics"));
-    let ports = container.list("ports").filter(|port| !is_metrics(port));
-    let port = ports.filter_map(|port| port.count_at("containerPort")).find(|port| products.ports.contains(port));
-    let mut variables = container.list("env").filter_map(|variable| variable.text_at("name"));
+fn role_from_port_or_env(container: YamlRef<'_>, products: &StatefulProducts) -> Option<RoleEvidence> {
+    let is_metrics = |port: &YamlRef<'_>| port.text_at("name").is_some_and(|name| name.contains("metrics"));
+    let ports = container.items_at("ports").filter(|port| !is_metrics(port));
+    let port = ports.filter_map(|port| port.u64_at("containerPort")).find(|port| products.ports.contains(port));
+    let mut variables = container.items_at("env").filter_map(|variable| variable.text_at("name"));
     let variable = variables.find(|name| products.variables.contains(name)).map(|name| format!("the variable {name}"));
     let found = port.map(|port| format!("port {port}")).or(variable)?;
-    Some(Evidence::new(products.role, format!("{found} indicates {}", products.noun)))
+    Some(RoleEvidence::new(products.role, format!("{found} indicates {}", products.noun)))
 }
 
 /// Returns evidence if the workload is a StatefulSet or mounts a volume that only one node can write to.
-fn storage(app: &App<'_>, lookup: &Lookup<'_>) -> Option<Evidence> {
-    if app.shape == Shape::StatefulSet {
-        let reason = match app.object.at.list("spec.volumeClaimTemplates").next() {
+fn role_from_storage(app: &App<'_>, lookup: &ObjectIndex<'_>) -> Option<RoleEvidence> {
+    if app.shape == WorkloadKind::StatefulSet {
+        let reason = match app.object.at.items_at("spec.volumeClaimTemplates").next() {
             Some(_) => "each pod has its own PersistentVolumeClaim",
             None => "its pods have stable identities, so they may not be interchangeable",
         };
-        return Some(Evidence::new(Role::DataStore, reason));
+        return Some(RoleEvidence::new(WorkloadRole::DataStore, reason));
     }
     let is_exclusive = |name: &str| {
-        let is_shared = |mode: At<'_>| matches!(mode.text(), Some("ReadWriteMany" | "ReadOnlyMany"));
+        let is_shared = |mode: YamlRef<'_>| matches!(mode.text(), Some("ReadWriteMany" | "ReadOnlyMany"));
         let claim = lookup.get("PersistentVolumeClaim", app.object.namespace, name);
-        claim.is_none_or(|claim| !claim.at.list("spec.accessModes").any(is_shared))
+        claim.is_none_or(|claim| !claim.at.items_at("spec.accessModes").any(is_shared))
     };
-    let has_disk = app.pod.list("volumes").any(|volume| {
+    let has_disk = app.pod.items_at("volumes").any(|volume| {
         volume.text_at("persistentVolumeClaim.claimName").is_some_and(is_exclusive)
-            || BLOCK_DEVICES.iter().any(|source| volume.key(source).is_some())
+            || BLOCK_DEVICES.iter().any(|source| volume.field(source).is_some())
     });
-    let role = if app.replicas.value > 1 { Role::DataStore } else { Role::Singleton };
-    has_disk.then(|| Evidence::new(role, "it mounts a ReadWriteOnce volume"))
+    let role = if app.replicas.value > 1 { WorkloadRole::DataStore } else { WorkloadRole::Singleton };
+    has_disk.then(|| RoleEvidence::new(role, "it mounts a ReadWriteOnce volume"))
 }
 
 /// Explains why a workload with one replica may be unable to run two replicas. `is_served` is true if a Service sends
 /// it requests.
-fn singleton(app: &App<'_>, is_served: bool) -> Option<String> {
-    if app.replicas.value > 1 || app.table.has("hpa") {
+fn singleton_reason(app: &App<'_>, is_served: bool) -> Option<String> {
+    if app.replicas.value > 1 || app.table.has_key("hpa") {
         return None;
     }
     let strategy = |path| app.object.at.get("spec.strategy").and_then(|strategy| strategy.text_at(path));
     let names = || app.containers().map(image_name).chain([app.object.name]);
-    let is_controller = names().any(|name| has_word(name, CONTROLLERS))
-        && !names().any(|name| has_word(name, SERVING_CONTROLLERS))
-        && !app.table.has("router");
-    let single_instance = names().find(|name| has_word(name, SINGLE_INSTANCE) && !has_word(name, COMPANIONS));
+    let is_controller = names().any(|name| has_word(name, CONTROLLER_WORDS))
+        && !names().any(|name| has_word(name, SERVING_CONTROLLER_WORDS))
+        && !app.table.has_key("router");
+    let single_instance =
+        names().find(|name| has_word(name, SINGLE_INSTANCE_APPS) && !has_word(name, STATELESS_HELPER_WORDS));
     let election = leader_election(app);
     let reason = if strategy("type") == Some("Recreate") {
         "the Recreate strategy, which never runs two pods".to_owned()
@@ -202,13 +210,13 @@ fn singleton(app: &App<'_>, is_served: bool) -> Option<String> {
         "maxSurge 0, which never runs two pods".to_owned()
     } else if writes_host_path(app) {
         "a writable hostPath volume".to_owned()
-    } else if settings(app).any(|setting| setting.to_ascii_lowercase().contains("sqlite")) {
+    } else if args_and_env(app).any(|setting| setting.to_ascii_lowercase().contains("sqlite")) {
         "an SQLite database".to_owned()
     } else if let Some(name) = single_instance {
         format!("runs `{name}`, whose replicas share no state by default")
     } else if election == Some(false) || election.is_none() && is_controller {
         "appears to be a controller without leader election".to_owned()
-    } else if election.is_none() && !is_served && !roles::is_add_on(app) {
+    } else if election.is_none() && !is_served && !client_exemptions::is_add_on(app) {
         "no Service or leader election to show that a second one is safe".to_owned()
     } else {
         return None;
@@ -217,41 +225,46 @@ fn singleton(app: &App<'_>, is_served: bool) -> Option<String> {
 }
 
 fn writes_host_path(app: &App<'_>) -> bool {
-    let mounts = app.containers().flat_map(|container| container.list("volumeMounts"));
-    let is_read_only = |volume: &At<'_>| {
+    let mounts = app.containers().flat_map(|container| container.items_at("volumeMounts"));
+    let is_read_only = |volume: &YamlRef<'_>| {
         let mut own = mounts.clone().filter(|mount| mount.text_at("name") == volume.text_at("name")).peekable();
-        own.peek().is_some() && own.all(|mount| mount.is_set("readOnly"))
+        own.peek().is_some() && own.all(|mount| mount.is_true_at("readOnly"))
     };
-    app.pod.list("volumes").any(|volume| volume.key("hostPath").is_some() && !is_read_only(&volume))
+    app.pod.items_at("volumes").any(|volume| volume.field("hostPath").is_some() && !is_read_only(&volume))
 }
 
 /// Whether the flags and variables turn leader election on or off. `None` if they do not mention it.
 fn leader_election(app: &App<'_>) -> Option<bool> {
-    let mentions = settings(app).map(|setting| setting.to_ascii_lowercase().replace('_', "-")).filter_map(|setting| {
-        let (name, value) = setting.split_once('=').unwrap_or((&setting, "true"));
-        let is_about = ["leader-elect", "leaderelect", "election-id"].iter().any(|part| name.contains(part));
-        is_about.then_some((value == "false") == name.contains("disable"))
-    });
+    let mentions =
+        args_and_env(app).map(|setting| setting.to_ascii_lowercase().replace('_', "-")).filter_map(|setting| {
+            let (name, value) = setting.split_once('=').unwrap_or((&setting, "true"));
+            let is_about = ["leader-elect", "leaderelect", "election-id"].iter().any(|part| name.contains(part));
+            is_about.then_some((value == "false") == name.contains("disable"))
+        });
     mentions.min()
 }
 
 /// The words of the containers' commands, and their environment variables as `NAME=VALUE`.
-fn settings<'a>(app: &App<'a>) -> impl Iterator<Item = String> + use<'a> {
+fn args_and_env<'a>(app: &App<'a>) -> impl Iterator<Item = String> + use<'a> {
     app.containers().flat_map(|container| {
-        let words = container.list("command").chain(container.list("args")).filter_map(At::text).map(str::to_owned);
-        let assignment = |at: At<'_>| Some(format!("{}={}", at.text_at("name")?, at.text_at("value")?));
-        words.chain(container.list("env").filter_map(assignment))
+        let words = container
+            .items_at("command")
+            .chain(container.items_at("args"))
+            .filter_map(YamlRef::text)
+            .map(str::to_owned);
+        let assignment = |at: YamlRef<'_>| Some(format!("{}={}", at.text_at("name")?, at.text_at("value")?));
+        words.chain(container.items_at("env").filter_map(assignment))
     })
 }
 
 /// The lower-case words of a name.
-fn words(name: &str) -> impl Iterator<Item = String> {
+fn name_words(name: &str) -> impl Iterator<Item = String> {
     name.split(|c: char| !c.is_ascii_alphanumeric()).map(str::to_ascii_lowercase)
 }
 
 /// Whether a word of `name`, with or without a trailing version number, is in the space-separated `list`.
 fn has_word(name: &str, list: &str) -> bool {
-    words(name).any(|word| {
+    name_words(name).any(|word| {
         let plain = word.trim_end_matches(|c: char| c.is_ascii_digit());
         list.split_whitespace().any(|known| known == word || known == plain)
     })

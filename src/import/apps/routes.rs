@@ -3,16 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::clouds::Cloud;
-use super::lookup::Lookup;
+use super::lookup::ObjectIndex;
+use super::podless_services::{PodlessBackend, PodlessServiceReporter};
 use super::routers::{Router, Routers};
 use super::services::Service;
-use super::unreached::{Backend, Unreached};
 use crate::base::CollectMap;
-use crate::import::gaps::{Gap, Topic};
+use crate::import::gaps::{Gap, GapSubject};
 use crate::import::kinds::Kind;
-use crate::import::node::At;
 use crate::import::objects::Object;
-use crate::import::sheet::Table;
+use crate::import::tables::Table;
+use crate::import::tree::YamlRef;
 
 const DEFAULT_INGRESS_CLASS: &str = "ingressclass.kubernetes.io/is-default-class";
 /// Parts of the names of gateway classes and controllers whose proxies run outside the cluster.
@@ -20,7 +20,7 @@ const MANAGED_GATEWAYS: [&str; 5] = ["gke-", "vpc-lattice", "gateway.k8s.aws", "
 
 /// The load balancer or proxy that forwards a route's requests to its backends.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Carrier {
+pub(super) enum Frontend {
     /// An AWS Application Load Balancer. The defaults of EKS Auto Mode and the AWS Load Balancer Controller differ.
     Alb { auto_mode: bool },
     /// A Google Cloud Application Load Balancer.
@@ -35,21 +35,21 @@ pub(super) enum Carrier {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Route<'s, 'a> {
     pub(super) object: Object<'a>,
-    pub(super) carrier: Carrier,
+    pub(super) carrier: Frontend,
     pub(super) backend: &'s Service<'a>,
 }
 
 /// Resolves Ingresses and routes against the other objects in the input.
-pub(super) struct Resolver<'r, 'a> {
-    pub(super) lookup: &'r Lookup<'a>,
+pub(super) struct RouteResolver<'r, 'a> {
+    pub(super) lookup: &'r ObjectIndex<'a>,
     pub(super) routers: Routers<'r, 'a>,
     pub(super) cloud: Option<Cloud>,
 }
 
-impl<'a> Resolver<'_, 'a> {
+impl<'a> RouteResolver<'_, 'a> {
     /// Returns all paths from outside the cluster to Services. Services and Gateways without pods are reported in
     /// `cluster`.
-    pub(super) fn routes<'s>(
+    pub(super) fn resolve_routes<'s>(
         &self,
         objects: &[Object<'a>],
         services: &'s [Service<'a>],
@@ -57,128 +57,144 @@ impl<'a> Resolver<'_, 'a> {
     ) -> Vec<Route<'s, 'a>> {
         let by_name: BTreeMap<_, _> =
             services.iter().map(|it| ((it.object.namespace, it.object.name), it)).collect_map();
-        let (mut routes, mut unreached, mut gateways) = (Vec::new(), Unreached::new(objects), BTreeMap::new());
+        let (mut routes, mut unreached, mut gateways) =
+            (Vec::new(), PodlessServiceReporter::new(objects), BTreeMap::new());
         for object in objects.iter().filter(|object| matches!(object.kind, Kind::Ingress | Kind::Route)) {
             let mut backends = BTreeSet::new();
-            object.at.key("spec").into_iter().for_each(|spec| collect_backends(spec, object.namespace, &mut backends));
-            let carriers = self.carriers(object);
+            object
+                .at
+                .field("spec")
+                .into_iter()
+                .for_each(|spec| collect_backends(spec, object.namespace, &mut backends));
+            let carriers = self.frontends(object);
             gateways.extend(self.gateways_without_proxies(object).into_iter().map(|it| ((it.namespace, it.name), it)));
             for (namespace, name) in backends {
                 if let Some(backend) = by_name.get(&(namespace, name)).filter(|it| !it.apps.is_empty()) {
                     routes.extend(carriers.iter().map(|it| Route { object: *object, carrier: *it, backend }));
                 } else {
                     let service = self.lookup.get("Service", namespace, name);
-                    let backend = Backend { namespace, name, object: service, is_exposed: !carriers.is_empty() };
-                    unreached.backend(object, backend, cluster);
+                    let backend = PodlessBackend { namespace, name, object: service, is_exposed: !carriers.is_empty() };
+                    unreached.report_backend(object, backend, cluster);
                 }
             }
         }
-        unreached.services(services, cluster);
-        cluster.gaps.extend(gateways.values().map(missing_proxies));
+        unreached.report_services(services, cluster);
+        cluster.gaps.extend(gateways.values().map(missing_proxies_gap));
         routes
     }
 
     /// Returns the load balancers and proxies that serve a route. Empty if it applies only inside a service mesh.
-    fn carriers(&self, route: &Object<'a>) -> Vec<Carrier> {
+    fn frontends(&self, route: &Object<'a>) -> Vec<Frontend> {
         if route.kind == Kind::Ingress {
-            vec![self.of_ingress(route)]
+            vec![self.ingress_frontend(route)]
         } else if route.word == "VirtualService" {
-            let gateways = route.at.list("spec.gateways").filter_map(At::text).filter(|name| *name != "mesh");
+            let gateways = route.at.items_at("spec.gateways").filter_map(YamlRef::text).filter(|name| *name != "mesh");
             let carrier = |reference: &str| {
                 let (namespace, name) = reference.split_once('/').unwrap_or((route.namespace, reference));
                 self.routers
-                    .of_istio(self.lookup.get("Gateway", namespace, name))
-                    .map_or(Carrier::Unknown, Carrier::Router)
+                    .for_istio_gateway(self.lookup.get("Gateway", namespace, name))
+                    .map_or(Frontend::Unknown, Frontend::Router)
             };
             gateways.map(carrier).collect()
         } else {
-            let parents = route.at.list("spec.parentRefs").filter(|parent| parent.text_at("kind") != Some("Service"));
-            parents.map(|parent| self.of_gateway(parent, route.namespace)).collect()
+            let parents =
+                route.at.items_at("spec.parentRefs").filter(|parent| parent.text_at("kind") != Some("Service"));
+            parents.map(|parent| self.gateway_frontend(parent, route.namespace)).collect()
         }
     }
 
-    fn of_ingress(&self, ingress: &Object<'a>) -> Carrier {
+    fn ingress_frontend(&self, ingress: &Object<'a>) -> Frontend {
         let named = ingress.at.text_at("spec.ingressClassName").or(ingress.annotation("kubernetes.io/ingress.class"));
         let class = match named {
-            Some(name) => self.lookup.global("IngressClass", name),
+            Some(name) => self.lookup.get_cluster_scoped("IngressClass", name),
             None => self.lookup.default_class("IngressClass", &[DEFAULT_INGRESS_CLASS]),
         };
         let name = named.or(class.map(|class| class.name));
         let controller = class.and_then(|class| class.at.text_at("spec.controller"));
         let is_annotated = |prefix: &str| {
-            ingress.at.get("metadata.annotations").into_iter().flat_map(At::entries).any(|it| it.0.starts_with(prefix))
+            ingress
+                .at
+                .get("metadata.annotations")
+                .into_iter()
+                .flat_map(YamlRef::entries)
+                .any(|it| it.0.starts_with(prefix))
         };
         let auto_mode = self.cloud == Some(Cloud::AwsAutoMode);
         match (controller, name) {
-            (Some("eks.amazonaws.com/alb"), _) => Carrier::Alb { auto_mode: true },
-            (Some("ingress.k8s.aws/alb"), _) => Carrier::Alb { auto_mode: false },
-            (None, Some("alb")) => Carrier::Alb { auto_mode },
-            (None, None) if is_annotated("alb.ingress.kubernetes.io/") => Carrier::Alb { auto_mode },
+            (Some("eks.amazonaws.com/alb"), _) => Frontend::Alb { auto_mode: true },
+            (Some("ingress.k8s.aws/alb"), _) => Frontend::Alb { auto_mode: false },
+            (None, Some("alb")) => Frontend::Alb { auto_mode },
+            (None, None) if is_annotated("alb.ingress.kubernetes.io/") => Frontend::Alb { auto_mode },
             // Source: kubernetes/ingress-gce `pkg/utils/utils.go`, `IsGCEIngress`.
-            (None, Some("gce" | "gce-internal" | "gce-regional-external")) => Carrier::GoogleHttp,
+            (None, Some("gce" | "gce-internal" | "gce-regional-external")) => Frontend::GoogleHttp,
             (None, None) if self.cloud == Some(Cloud::Google) || is_annotated("networking.gke.io/") => {
-                Carrier::GoogleHttp
+                Frontend::GoogleHttp
             }
             // Azure Application Gateway sends requests directly to pods, bypassing any ingress controller.
-            (_, Some("azure-application-gateway" | "azure/application-gateway")) => Carrier::Unknown,
+            (_, Some("azure-application-gateway" | "azure/application-gateway")) => Frontend::Unknown,
             _ => {
                 let names: Vec<&str> = name.into_iter().chain(controller).collect();
-                self.routers.of_ingress(&names).map_or(Carrier::Unknown, Carrier::Router)
+                self.routers.for_ingress(&names).map_or(Frontend::Unknown, Frontend::Router)
             }
         }
     }
 
-    fn of_gateway(&self, parent: At<'a>, namespace: &str) -> Carrier {
-        let names = self.gateway(parent, namespace).map(|gateway| self.class_names(&gateway)).unwrap_or_default();
+    fn gateway_frontend(&self, parent: YamlRef<'a>, namespace: &str) -> Frontend {
+        let names =
+            self.parent_gateway(parent, namespace).map(|gateway| self.class_names(&gateway)).unwrap_or_default();
         if names.iter().any(|class| class.starts_with("gke-l7-")) {
-            return Carrier::GoogleHttp;
+            return Frontend::GoogleHttp;
         }
         let name = parent.text_at("name").unwrap_or_default();
-        self.routers.of_gateway(name, &names).map_or(Carrier::Unknown, Carrier::Router)
+        self.routers.for_gateway(name, &names).map_or(Frontend::Unknown, Frontend::Router)
     }
 
-    fn gateway(&self, parent: At<'a>, namespace: &str) -> Option<Object<'a>> {
+    fn parent_gateway(&self, parent: YamlRef<'a>, namespace: &str) -> Option<Object<'a>> {
         self.lookup.get("Gateway", parent.text_at("namespace").unwrap_or(namespace), parent.text_at("name")?)
     }
 
     /// The names of a Gateway's class and of that class's controller, as far as they are known.
     fn class_names(&self, gateway: &Object<'a>) -> Vec<&'a str> {
         let class = gateway.at.text_at("spec.gatewayClassName");
-        let controller = class.and_then(|it| self.lookup.global("GatewayClass", it)?.at.text_at("spec.controllerName"));
+        let controller =
+            class.and_then(|it| self.lookup.get_cluster_scoped("GatewayClass", it)?.at.text_at("spec.controllerName"));
         class.into_iter().chain(controller).collect()
     }
 
     /// The Gateways of a route whose proxies run in the cluster but are not among the workloads.
     fn gateways_without_proxies(&self, route: &Object<'a>) -> Vec<Object<'a>> {
-        let is_unknown = |parent: &At<'a>| {
+        let is_unknown = |parent: &YamlRef<'a>| {
             parent.text_at("kind") != Some("Service")
-                && matches!(self.of_gateway(*parent, route.namespace), Carrier::Unknown)
+                && matches!(self.gateway_frontend(*parent, route.namespace), Frontend::Unknown)
         };
         let is_managed = |name: &&str| MANAGED_GATEWAYS.iter().any(|part| name.contains(part));
-        let gateways =
-            route.at.list("spec.parentRefs").filter(is_unknown).filter_map(|it| self.gateway(it, route.namespace));
+        let gateways = route
+            .at
+            .items_at("spec.parentRefs")
+            .filter(is_unknown)
+            .filter_map(|it| self.parent_gateway(it, route.namespace));
         gateways.filter(|gateway| !self.class_names(gateway).iter().any(is_managed)).collect()
     }
 }
 
-fn missing_proxies(gateway: &Object<'_>) -> Gap {
+fn missing_proxies_gap(gateway: &Object<'_>) -> Gap {
     let message = format!(
         "the proxy pods of {} were not found in the input, so requests lost while they move are not simulated",
-        gateway.title()
+        gateway.display_name()
     );
     let fix = "read the cluster with --context NAME, which includes the proxies that the gateway controller creates";
-    Gap::of(Topic::Gateway, gateway, message, fix)
+    Gap::in_object(GapSubject::Gateway, gateway, message, fix)
 }
 
 /// Collects the namespace and name of each Service that a route refers to: `backend.service.name`,
 /// `backend.serviceName`, `backendRefs[]`, `destination.host` and `to.name`.
 pub(in crate::import) fn collect_backends<'a>(
-    at: At<'a>,
+    at: YamlRef<'a>,
     namespace: &'a str,
     backends: &mut BTreeSet<(&'a str, &'a str)>,
 ) {
     for (key, value) in at.entries() {
-        let reference = |at: At<'a>| Some((at.text_at("namespace").unwrap_or(namespace), at.text_at("name")?));
+        let reference = |at: YamlRef<'a>| Some((at.text_at("namespace").unwrap_or(namespace), at.text_at("name")?));
         match key {
             // This port name makes a backend stand for an action of the AWS Load Balancer Controller.
             _ if [value.text_at("port.name"), at.text_at("servicePort")].contains(&Some("use-annotation")) => {}

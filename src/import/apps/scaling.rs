@@ -9,9 +9,9 @@ use std::collections::BTreeMap;
 use super::App;
 use super::services::Service;
 use crate::import::kinds::Kind;
-use crate::import::node::At;
 use crate::import::objects::Object;
-use crate::import::sheet::{Known, Lost, quoted};
+use crate::import::tables::{Sourced, UnsupportedField, toml_string};
+use crate::import::tree::YamlRef;
 
 /// KEDA's default `maxReplicaCount`. An HPA must give its maximum. Source: KEDA documentation, ScaledObject specification.
 const DEFAULT_MAX_REPLICAS: u32 = 100;
@@ -27,11 +27,11 @@ fn metrics_server(apps: &[App<'_>], services: &[Service<'_>], objects: &[Object<
 }
 
 /// Sets `hpa` and the replica count of each autoscaled workload.
-pub(in crate::import) fn rows(
+pub(in crate::import) fn apply_autoscalers(
     apps: &mut [App<'_>],
     services: &[Service<'_>],
     objects: &[Object<'_>],
-    lost: &mut Vec<Lost>,
+    lost: &mut Vec<UnsupportedField>,
 ) {
     let metrics = metrics_server(apps, services, objects);
     let mut by_name: BTreeMap<(&str, &str), Vec<usize>> = BTreeMap::new();
@@ -41,18 +41,18 @@ pub(in crate::import) fn rows(
     for scaler in objects.iter().filter(|object| matches!(object.kind, Kind::Autoscaler | Kind::ScaledObject)) {
         let named =
             scaler.at.text_at("spec.scaleTargetRef.name").and_then(|name| by_name.get(&(scaler.namespace, name)));
-        let target = named.into_iter().flatten().copied().find(|index| is_target(scaler, &apps[*index]));
+        let target = named.into_iter().flatten().copied().find(|index| is_scale_target(scaler, &apps[*index]));
         let simulated = match target {
-            Some(index) => scale(&mut apps[index], scaler, metrics.as_deref()),
+            Some(index) => apply_autoscaler(&mut apps[index], scaler, metrics.as_deref()),
             None => Err(format!("the scale target of `{}` is not in the input", scaler.name)),
         };
         if let Err(reason) = simulated {
-            lost.push(Lost { field: scaler.word.to_owned(), reason, spot: scaler.at.spot() });
+            lost.push(UnsupportedField { field: scaler.word.to_owned(), reason, spot: scaler.at.location() });
         }
     }
 }
 
-fn is_target(scaler: &Object<'_>, app: &App<'_>) -> bool {
+fn is_scale_target(scaler: &Object<'_>, app: &App<'_>) -> bool {
     let target = |field| scaler.at.get("spec.scaleTargetRef")?.text_at(field);
     // A workload that is known only from its pods has their direct owner's kind, so its kind is not compared.
     let has_kind = app.object.kind == Kind::Pod || target("kind").unwrap_or("Deployment") == app.object.word;
@@ -60,9 +60,9 @@ fn is_target(scaler: &Object<'_>, app: &App<'_>) -> bool {
 }
 
 /// Applies an autoscaler to its workload. The error says why later scaling is not simulated.
-fn scale(app: &mut App<'_>, scaler: &Object<'_>, metrics: Option<&str>) -> Result<(), String> {
+fn apply_autoscaler(app: &mut App<'_>, scaler: &Object<'_>, metrics: Option<&str>) -> Result<(), String> {
     let (name, is_keda) = (scaler.name, scaler.kind == Kind::ScaledObject);
-    let count = |path: &str| scaler.at.count_at(path).and_then(|count| u32::try_from(count).ok());
+    let count = |path: &str| scaler.at.u64_at(path).and_then(|count| u32::try_from(count).ok());
     let (least, most) = match is_keda {
         true => ("spec.minReplicaCount", "spec.maxReplicaCount"),
         false => ("spec.minReplicas", "spec.maxReplicas"),
@@ -70,14 +70,14 @@ fn scale(app: &mut App<'_>, scaler: &Object<'_>, metrics: Option<&str>) -> Resul
     // A workload that can scale to zero has one replica as soon as it has work.
     let min = count(least).unwrap_or(1).max(1);
     let max = count(most).unwrap_or(DEFAULT_MAX_REPLICAS).max(min);
-    let at_min = Known::taken(min, scaler.at.get(least).unwrap_or(scaler.at).spot());
+    let at_min = Sourced::from_input(min, scaler.at.get(least).unwrap_or(scaler.at).location());
     let is_live = app.object.at.get("metadata.uid").is_some() || app.object.at.get("status.replicas").is_some();
     let target = target_metric(scaler);
     let has_no_cpu = app.table.rows.iter().any(|row| row.key == "cpu" && row.value == "0");
     let lacks_requests = has_no_cpu && target.as_ref().is_some_and(|(_, rate)| rate.is_none());
     let paused_at = scaler.annotation("autoscaling.keda.sh/paused-replicas").and_then(|count| count.parse().ok());
     if let Some(count) = paused_at.filter(|_| !is_live) {
-        app.replicas = Known::taken(count, scaler.at.spot());
+        app.replicas = Sourced::from_input(count, scaler.at.location());
     }
     // Unlike KEDA, an HPA does not scale a workload that has zero replicas.
     if paused_at.is_some() || app.replicas.value == 0 && (is_live || !is_keda) {
@@ -90,7 +90,7 @@ fn scale(app: &mut App<'_>, scaler: &Object<'_>, metrics: Option<&str>) -> Resul
         }
     } else if app.object.kind != Kind::Pod && app.object.at.get("spec.replicas").is_none() {
         let status = app.object.at.get("status.replicas");
-        let current = status.and_then(|at| Some(Known::taken(u32::try_from(at.whole()?).ok()?, at.spot())));
+        let current = status.and_then(|at| Some(Sourced::from_input(u32::try_from(at.as_int()?).ok()?, at.location())));
         app.replicas = current.filter(|count| count.value >= min).unwrap_or(at_min);
     } else if app.object.kind != Kind::Pod && app.replicas.value < min {
         // The minimum was just raised, and the autoscaler enforces it at its next sync.
@@ -107,10 +107,10 @@ fn scale(app: &mut App<'_>, scaler: &Object<'_>, metrics: Option<&str>) -> Resul
         return Err(format!("`{name}` has already scaled up under an unknown load; {stays}"));
     }
     // KEDA creates an HPA for each ScaledObject, so a dump has both objects.
-    if !app.table.has("hpa") {
+    if !app.table.has_key("hpa") {
         let by = rate.map_or(format!("target_cpu = {cpu}"), |rate| format!("target = {rate}"));
-        let served = metrics.map_or(String::new(), |name| format!(", metrics = {}", quoted(name)));
-        app.table.taken("hpa", format!("{{ min = {min}, max = {max}, {by}{served} }}"), scaler.at.spot());
+        let served = metrics.map_or(String::new(), |name| format!(", metrics = {}", toml_string(name)));
+        app.table.add_from_input("hpa", format!("{{ min = {min}, max = {max}, {by}{served} }}"), scaler.at.location());
     }
     Ok(())
 }
@@ -118,29 +118,31 @@ fn scale(app: &mut App<'_>, scaler: &Object<'_>, metrics: Option<&str>) -> Resul
 /// The target CPU utilization as a fraction, and the target requests per second if the autoscaler scales on the request
 /// rate.
 fn target_metric(object: &Object<'_>) -> Option<(String, Option<u32>)> {
-    let share = |at: At<'_>| {
-        at.whole().filter(|percent| (1..=100).contains(percent)).map(|percent| format!("{:.2}", percent as f64 / 100.0))
+    let share = |at: YamlRef<'_>| {
+        at.as_int()
+            .filter(|percent| (1..=100).contains(percent))
+            .map(|percent| format!("{:.2}", percent as f64 / 100.0))
     };
     if let Some(at) = object.at.get("spec.targetCPUUtilizationPercentage") {
         return Some((share(at)?, None));
     }
-    if let Some(trigger) = object.at.list("spec.triggers").find(|trigger| trigger.text_at("type") == Some("cpu")) {
+    if let Some(trigger) = object.at.items_at("spec.triggers").find(|trigger| trigger.text_at("type") == Some("cpu")) {
         let kind = trigger.text_at("metricType").or(trigger.text_at("metadata.type"));
         return Some((share(trigger.get("metadata.value").filter(|_| kind == Some("Utilization"))?)?, None));
     }
-    let metrics: Vec<At<'_>> = object.at.list("spec.metrics").collect();
-    let is_cpu = |metric: &&At<'_>| metric.text_at("resource.name") == Some("cpu");
+    let metrics: Vec<YamlRef<'_>> = object.at.items_at("spec.metrics").collect();
+    let is_cpu = |metric: &&YamlRef<'_>| metric.text_at("resource.name") == Some("cpu");
     if let Some(metric) = metrics.iter().find(is_cpu) {
         let old = metric.get("resource.targetAverageUtilization");
         return Some((share(metric.get("resource.target.averageUtilization").or(old)?)?, None));
     }
-    let is_rate = |metric: &&At<'_>| {
+    let is_rate = |metric: &&YamlRef<'_>| {
         let name = metric.text_at("pods.metric.name").or(metric.text_at("pods.metricName")).unwrap_or_default();
         name.contains("request") && name.contains("per_second")
     };
     if let Some(metric) = metrics.iter().find(is_rate) {
         let at = metric.get("pods.target.averageValue").or(metric.get("pods.targetAverageValue"))?;
-        let rate = crate::import::quantity::millicores(at.text()?)?.div_ceil(1000);
+        let rate = crate::import::quantity::parse_millicores(at.text()?)?.div_ceil(1000);
         return Some(("0.8".to_owned(), Some(rate)));
     }
     // An HPA without metrics defaults to 80% CPU utilization. Source: kubernetes `pkg/apis/autoscaling/v1/defaults.go`.

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use super::label_index::LabelIndex;
-use super::lookup::Lookup;
-use super::{App, Selection};
-use crate::import::gaps::{Gap, Topic};
+use super::lookup::ObjectIndex;
+use super::{App, SelectedPods};
+use crate::import::gaps::{Gap, GapSubject};
 use crate::import::kinds::Kind;
-use crate::import::node::At;
 use crate::import::objects::Object;
 use crate::import::selector::Selector;
+use crate::import::tree::YamlRef;
 
 /// The port on which the API server calls a Service by default. Source: kubernetes/api `ServiceReference`.
 const DEFAULT_API_PORT: &str = "443";
@@ -25,7 +25,7 @@ const MONITORING_SUFFIXES: [&str; 3] = ["-metrics", "-metrics-service", "-export
 
 /// The kind of client that connects to a Service port. A Service with several ports gets the first matching variant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::import) enum Purpose {
+pub(in crate::import) enum PortPurpose {
     Clients,
     Webhook,
     AggregatedApi,
@@ -39,14 +39,14 @@ pub(in crate::import) struct Service<'a> {
     /// Indices of the workloads, ascending. A Service selects several workloads if versions of an application run side
     /// by side.
     pub(in crate::import) apps: Vec<usize>,
-    pub(in crate::import) purpose: Purpose,
+    pub(in crate::import) purpose: PortPurpose,
     /// The target ports that clients use, as numbers or names.
     pub(in crate::import) client_ports: Vec<&'a str>,
 }
 
 impl<'a> Service<'a> {
     /// `spec.type`: `LoadBalancer`, `NodePort` or `ClusterIP`.
-    pub(in crate::import) fn kind(&self) -> &'a str {
+    pub(in crate::import) fn service_type(&self) -> &'a str {
         self.object
             .at
             .text_at("spec.type")
@@ -60,34 +60,36 @@ impl<'a> Service<'a> {
 
     /// Whether one of the Service's ports has this number.
     pub(in crate::import) fn has_port(&self, number: &str) -> bool {
-        self.object.at.list("spec.ports").any(|port| port.text_at("port") == Some(number))
+        self.object.at.items_at("spec.ports").any(|port| port.text_at("port") == Some(number))
     }
 }
 
 /// Resolves all Services that have a selector.
-pub(in crate::import) fn services<'a>(
+pub(in crate::import) fn resolve_services<'a>(
     objects: &[Object<'a>],
     apps: &mut [App<'_>],
-    lookup: &Lookup<'a>,
+    lookup: &ObjectIndex<'a>,
 ) -> Vec<Service<'a>> {
     let api_calls = api_server_calls(lookup);
     let (mut services, labels) = (Vec::new(), LabelIndex::new(apps));
     for object in objects.iter().filter(|object| object.kind == Kind::Service) {
-        let selector = Selector::plain(object.at.get("spec.selector"));
+        let selector = Selector::from_label_map(object.at.get("spec.selector"));
         if selector.is_empty() || object.at.text_at("spec.type") == Some("ExternalName") {
             continue;
         }
         let calls = api_calls.get(&(object.namespace, object.name)).map_or(&[][..], Vec::as_slice);
-        let ports = object.at.list("spec.ports").map(|port| (purpose(object, port, calls), port));
-        let for_clients = ports.clone().filter(|(purpose, _)| *purpose == Purpose::Clients);
-        let purpose = ports.map(|(purpose, _)| purpose).min().unwrap_or(Purpose::Clients);
+        let ports = object.at.items_at("spec.ports").map(|port| (port_purpose(object, port, calls), port));
+        let for_clients = ports.clone().filter(|(purpose, _)| *purpose == PortPurpose::Clients);
+        let purpose = ports.map(|(purpose, _)| purpose).min().unwrap_or(PortPurpose::Clients);
         let mut selected = Vec::new();
         for index in labels.candidates(object.namespace, &selector) {
             let app = &mut apps[index];
-            match app.selection(object.namespace, &selector) {
-                Selection::None => continue,
-                Selection::Some(count) if purpose == Purpose::Clients => app.table.gaps.push(partial(object, count)),
-                Selection::Some(_) | Selection::All => {}
+            match app.match_selector(object.namespace, &selector) {
+                SelectedPods::None => continue,
+                SelectedPods::Some(count) if purpose == PortPurpose::Clients => {
+                    app.table.gaps.push(partial_selection_gap(object, count))
+                }
+                SelectedPods::Some(_) | SelectedPods::All => {}
             }
             selected.push(index);
         }
@@ -102,30 +104,34 @@ pub(in crate::import) fn services<'a>(
 }
 
 /// Reports as not simulated a Service that selects only `count` of a workload's pods, such as its leader.
-fn partial(service: &Object<'_>, count: usize) -> Gap {
+fn partial_selection_gap(service: &Object<'_>, count: usize) -> Gap {
     let message = format!(
         "{} selects only {count} of its workload's pods, but is simulated as selecting all of them",
-        service.title()
+        service.display_name()
     );
     let fix = "check that the clients tolerate a failover when a selected pod is evicted";
-    Gap::of(Topic::Field("selector"), service, message, fix)
+    Gap::in_object(GapSubject::Field("selector"), service, message, fix)
 }
 
 /// A Service port that the API server calls.
 #[derive(Clone, Copy, Debug)]
 struct ApiCall<'a> {
     port: &'a str,
-    purpose: Purpose,
+    purpose: PortPurpose,
 }
 
 /// Returns the webhook and aggregated API ports that the API server calls, by Service namespace and name.
-fn api_server_calls<'a>(lookup: &Lookup<'a>) -> BTreeMap<(&'a str, &'a str), Vec<ApiCall<'a>>> {
-    let configurations = lookup.all("MutatingWebhookConfiguration").chain(lookup.all("ValidatingWebhookConfiguration"));
-    let admission = configurations.flat_map(|object| object.at.list("webhooks"));
-    let conversion = lookup.all("CustomResourceDefinition").filter_map(|it| it.at.get("spec.conversion.webhook"));
+fn api_server_calls<'a>(lookup: &ObjectIndex<'a>) -> BTreeMap<(&'a str, &'a str), Vec<ApiCall<'a>>> {
+    let configurations =
+        lookup.all_of_kind("MutatingWebhookConfiguration").chain(lookup.all_of_kind("ValidatingWebhookConfiguration"));
+    let admission = configurations.flat_map(|object| object.at.items_at("webhooks"));
+    let conversion =
+        lookup.all_of_kind("CustomResourceDefinition").filter_map(|it| it.at.get("spec.conversion.webhook"));
     let webhooks =
-        admission.chain(conversion).filter_map(|it| Some((it.get("clientConfig.service")?, Purpose::Webhook)));
-    let apis = lookup.all("APIService").filter_map(|it| Some((it.at.get("spec.service")?, Purpose::AggregatedApi)));
+        admission.chain(conversion).filter_map(|it| Some((it.get("clientConfig.service")?, PortPurpose::Webhook)));
+    let apis = lookup
+        .all_of_kind("APIService")
+        .filter_map(|it| Some((it.at.get("spec.service")?, PortPurpose::AggregatedApi)));
     let mut calls: BTreeMap<_, Vec<ApiCall<'a>>> = BTreeMap::new();
     for (service, purpose) in webhooks.chain(apis) {
         let key = (service.text_at("namespace").unwrap_or("default"), service.text_at("name").unwrap_or_default());
@@ -135,7 +141,7 @@ fn api_server_calls<'a>(lookup: &Lookup<'a>) -> BTreeMap<(&'a str, &'a str), Vec
     calls
 }
 
-fn purpose(service: &Object<'_>, port: At<'_>, calls: &[ApiCall<'_>]) -> Purpose {
+fn port_purpose(service: &Object<'_>, port: YamlRef<'_>, calls: &[ApiCall<'_>]) -> PortPurpose {
     let number = port.text_at("port").unwrap_or_default();
     if let Some(call) = calls.iter().find(|call| call.port == number) {
         return call.purpose;
@@ -147,11 +153,15 @@ fn purpose(service: &Object<'_>, port: At<'_>, calls: &[ApiCall<'_>]) -> Purpose
     };
     if names.clone().any(is_monitoring_port) || MONITORING_SUFFIXES.iter().any(|suffix| service.name.ends_with(suffix))
     {
-        return Purpose::Monitoring;
+        return PortPurpose::Monitoring;
     }
     // Operators often create their webhook configuration at run time, so that it is not among the manifests.
     let is_internal = matches!(service.at.text_at("spec.type"), None | Some("ClusterIP"));
     let is_named_webhook =
         names.chain([service.name]).any(|name| name.contains("webhook") || name.contains("admission"));
-    if is_internal && is_named_webhook && WEBHOOK_PORTS.contains(&number) { Purpose::Webhook } else { Purpose::Clients }
+    if is_internal && is_named_webhook && WEBHOOK_PORTS.contains(&number) {
+        PortPurpose::Webhook
+    } else {
+        PortPurpose::Clients
+    }
 }

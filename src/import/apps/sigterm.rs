@@ -4,12 +4,12 @@
 
 use super::hooks::{SHELLS, base_name};
 use super::{App, image_name};
-use crate::import::node::At;
-use crate::import::sheet::quoted;
+use crate::import::tables::toml_string;
+use crate::import::tree::YamlRef;
 
 /// A value of `on_sigterm`, ordered from the reaction that drops the most requests to the one that drops the fewest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Reaction {
+enum SigtermReaction {
     Exit,
     CloseIdle,
     Drain,
@@ -18,12 +18,13 @@ enum Reaction {
 
 /// A reaction to the stop signal, and the reason for assuming it.
 #[derive(Clone, Copy, Debug)]
-struct Guess(Reaction, &'static str);
+struct AssumedReaction(SigtermReaction, &'static str);
 
-const UNKNOWN: Guess = Guess(Reaction::Exit, "manifests do not specify SIGTERM handling; see `rollproof guide facts`");
+const DEFAULT_REACTION: AssumedReaction =
+    AssumedReaction(SigtermReaction::Exit, "manifests do not specify SIGTERM handling; see `rollproof guide facts`");
 
 /// A server that shuts down gracefully on only one specific signal.
-struct Graceful {
+struct GracefulServer {
     /// The names of the server's program and of its official images.
     names: &'static [&'static str],
     signal: &'static str,
@@ -31,58 +32,59 @@ struct Graceful {
 
 /// Known servers and their graceful stop signals. Source: the STOPSIGNAL of the official images' Dockerfiles, which is
 /// SIGTERM if they have none.
-const GRACEFUL: [Graceful; 4] = [
-    Graceful { names: &["nginx", "nginx-unprivileged"], signal: "SIGQUIT" },
-    Graceful { names: &["httpd", "httpd-foreground"], signal: "SIGWINCH" },
-    Graceful { names: &["haproxy"], signal: "SIGUSR1" },
-    Graceful { names: &["caddy", "traefik"], signal: SIGTERM },
+const GRACEFUL_SERVERS: [GracefulServer; 4] = [
+    GracefulServer { names: &["nginx", "nginx-unprivileged"], signal: "SIGQUIT" },
+    GracefulServer { names: &["httpd", "httpd-foreground"], signal: "SIGWINCH" },
+    GracefulServer { names: &["haproxy"], signal: "SIGUSR1" },
+    GracefulServer { names: &["caddy", "traefik"], signal: SIGTERM },
 ];
 const SIGTERM: &str = "SIGTERM";
 /// Programs that stay PID 1 and forward signals to their child.
-const INITS: [&str; 5] = ["tini", "tini-static", "dumb-init", "catatonit", "docker-init"];
+const INIT_PROGRAMS: [&str; 5] = ["tini", "tini-static", "dumb-init", "catatonit", "docker-init"];
 /// Programs that replace themselves with the rest of their command.
-const WRAPPERS: [&str; 4] = ["exec", "env", "nohup", "ddtrace-run"];
+const EXEC_WRAPPERS: [&str; 4] = ["exec", "env", "nohup", "ddtrace-run"];
 
 /// The process of a container that receives the stop signal.
 #[derive(Clone, Copy, Debug)]
-struct Process<'a> {
-    container: At<'a>,
+struct ContainerProcess<'a> {
+    container: YamlRef<'a>,
     /// The kernel does not deliver a signal to PID 1 unless it has a handler. Source: pid_namespaces(7).
     is_pid_1: bool,
 }
 
 /// Sets `on_sigterm` to the SIGTERM reaction that drops the most requests, among the serving containers.
-pub(super) fn row(app: &mut App<'_>, servers: &[At<'_>]) {
-    let is_pid_1 = !app.pod.is_set("shareProcessNamespace") && !app.pod.is_set("hostPID");
-    let of_container = |container: &At<'_>| {
+pub(super) fn add_sigterm_row(app: &mut App<'_>, servers: &[YamlRef<'_>]) {
+    let is_pid_1 = !app.pod.is_true_at("shareProcessNamespace") && !app.pod.is_true_at("hostPID");
+    let of_container = |container: &YamlRef<'_>| {
         // Without `command`, the image's entrypoint gets the arguments; official images execute them.
-        let words: Vec<&str> = container.list("command").chain(container.list("args")).filter_map(At::text).collect();
-        Process { container: *container, is_pid_1 }.guess(&words)
+        let words: Vec<&str> =
+            container.items_at("command").chain(container.items_at("args")).filter_map(YamlRef::text).collect();
+        ContainerProcess { container: *container, is_pid_1 }.infer_reaction(&words)
     };
-    let Guess(reaction, reason) = match app.table.has("router") {
-        true => Guess(Reaction::CloseIdle, "ingress controllers finish their requests when they stop"),
-        false => servers.iter().map(of_container).min_by_key(|guess| guess.0).unwrap_or(UNKNOWN),
+    let AssumedReaction(reaction, reason) = match app.table.has_key("router") {
+        true => AssumedReaction(SigtermReaction::CloseIdle, "ingress controllers finish their requests when they stop"),
+        false => servers.iter().map(of_container).min_by_key(|guess| guess.0).unwrap_or(DEFAULT_REACTION),
     };
     let name = match reaction {
-        Reaction::Exit => "exit",
-        Reaction::CloseIdle => "close-idle",
-        Reaction::Drain => "drain",
-        Reaction::Ignore => "ignore",
+        SigtermReaction::Exit => "exit",
+        SigtermReaction::CloseIdle => "close-idle",
+        SigtermReaction::Drain => "drain",
+        SigtermReaction::Ignore => "ignore",
     };
-    app.table.guessed("on_sigterm", quoted(name), reason);
+    app.table.add_assumed("on_sigterm", toml_string(name), reason);
 }
 
-impl Process<'_> {
+impl ContainerProcess<'_> {
     /// Infers how the process that runs `command` reacts to its stop signal.
-    fn guess(mut self, mut command: &[&str]) -> Guess {
+    fn infer_reaction(mut self, mut command: &[&str]) -> AssumedReaction {
         let stop_signal = self.container.text_at("lifecycle.stopSignal");
         if stop_signal == Some("SIGKILL") {
-            return Guess(Reaction::Exit, "`lifecycle.stopSignal` is SIGKILL");
+            return AssumedReaction(SigtermReaction::Exit, "`lifecycle.stopSignal` is SIGKILL");
         }
         while let [first, rest @ ..] = command {
             let (is_init, is_option) =
-                (INITS.contains(&base_name(first)), first.starts_with('-') || first.contains('='));
-            if !is_init && !is_option && !WRAPPERS.contains(&base_name(first)) {
+                (INIT_PROGRAMS.contains(&base_name(first)), first.starts_with('-') || first.contains('='));
+            if !is_init && !is_option && !EXEC_WRAPPERS.contains(&base_name(first)) {
                 break;
             }
             self.is_pid_1 &= !is_init;
@@ -95,55 +97,62 @@ impl Process<'_> {
         };
         let is_sigterm = stop_signal.is_none_or(|signal| signal == SIGTERM);
         match program {
-            shell if SHELLS.contains(&shell) => self.shell(shell, arguments),
-            "node" | "nodejs" if self.is_pid_1 && is_sigterm => {
-                Guess(Reaction::Ignore, "Node.js as PID 1 ignores SIGTERM unless the program handles it")
-            }
+            shell if SHELLS.contains(&shell) => self.shell_reaction(shell, arguments),
+            "node" | "nodejs" if self.is_pid_1 && is_sigterm => AssumedReaction(
+                SigtermReaction::Ignore,
+                "Node.js as PID 1 ignores SIGTERM unless the program handles it",
+            ),
             "npm" | "npx" | "yarn" | "pnpm" => {
-                Guess(Reaction::Exit, "a package manager exits without waiting for its script")
+                AssumedReaction(SigtermReaction::Exit, "a package manager exits without waiting for its script")
             }
-            "gunicorn" if is_sigterm && is_threaded(arguments) => {
-                Guess(Reaction::Drain, "gunicorn's threaded workers answer with `Connection: close` after SIGTERM")
-            }
+            "gunicorn" if is_sigterm && uses_gthread_workers(arguments) => AssumedReaction(
+                SigtermReaction::Drain,
+                "gunicorn's threaded workers answer with `Connection: close` after SIGTERM",
+            ),
             "gunicorn" | "uvicorn" if is_sigterm => {
-                Guess(Reaction::CloseIdle, "this server finishes its requests on SIGTERM")
+                AssumedReaction(SigtermReaction::CloseIdle, "this server finishes its requests on SIGTERM")
             }
-            program => self.by_signal(program, stop_signal),
+            program => self.server_reaction(program, stop_signal),
         }
     }
 
     /// Infers the reaction of a server that shuts down gracefully on only one signal, such as nginx.
-    fn by_signal(self, program: &str, stop_signal: Option<&str>) -> Guess {
-        let find = |name: &str| GRACEFUL.iter().find(|server| server.names.contains(&name));
+    fn server_reaction(self, program: &str, stop_signal: Option<&str>) -> AssumedReaction {
+        let find = |name: &str| GRACEFUL_SERVERS.iter().find(|server| server.names.contains(&name));
         let image = find(image_name(self.container));
-        let Some(server) = find(program).or(image) else { return UNKNOWN };
+        let Some(server) = find(program).or(image) else { return DEFAULT_REACTION };
         match stop_signal.or(image.map(|image| image.signal)) {
-            signal if signal.unwrap_or(SIGTERM) == server.signal => {
-                Guess(Reaction::CloseIdle, "this server finishes its requests on the container's stop signal")
-            }
-            Some(_) => Guess(Reaction::Exit, "this server does not finish its requests on the container's stop signal"),
-            None => {
-                Guess(Reaction::Exit, "this server exits at once on SIGTERM, and the image's STOPSIGNAL is unknown")
-            }
+            signal if signal.unwrap_or(SIGTERM) == server.signal => AssumedReaction(
+                SigtermReaction::CloseIdle,
+                "this server finishes its requests on the container's stop signal",
+            ),
+            Some(_) => AssumedReaction(
+                SigtermReaction::Exit,
+                "this server does not finish its requests on the container's stop signal",
+            ),
+            None => AssumedReaction(
+                SigtermReaction::Exit,
+                "this server exits at once on SIGTERM, and the image's STOPSIGNAL is unknown",
+            ),
         }
     }
 
     /// Infers how a shell, or the program that replaces it, reacts to the stop signal.
-    fn shell(self, shell: &str, arguments: &[&str]) -> Guess {
+    fn shell_reaction(self, shell: &str, arguments: &[&str]) -> AssumedReaction {
         let takes_script = |flag: &&str| flag.starts_with('-') && !flag.starts_with("--") && flag.contains('c');
         let script = arguments.iter().skip_while(|word| !takes_script(word)).find(|word| !word.starts_with('-'));
         // The semicolon in nginx's `daemon off;` is quoted, and does not end a command.
         let Some(script) =
             script.map(|it| it.replace("\\\n", " ").replace("&&", ";").replace(">&", ">").replace("off;", "off"))
         else {
-            return UNKNOWN;
+            return DEFAULT_REACTION;
         };
         let commands: Vec<Vec<&str>> = (script.lines().filter(|line| !line.trim_start().starts_with('#')))
             .flat_map(|line| line.split(';'))
             .map(|command| command.split_whitespace().map(|word| word.trim_matches(['"', '\''])).collect::<Vec<_>>())
             .filter(|words| !words.is_empty())
             .collect();
-        let Some(last) = commands.last() else { return UNKNOWN };
+        let Some(last) = commands.last() else { return DEFAULT_REACTION };
         // bash and BusyBox replace themselves with a script's last command, and dash, Debian's `sh`, does not.
         let image = self.container.text_at("image").unwrap_or_default();
         let is_dash = matches!(shell, "sh" | "dash") && !image.contains("alpine") && !image.contains("busybox");
@@ -152,19 +161,22 @@ impl Process<'_> {
         // A nested shell is not followed, which bounds the recursion.
         let is_nested = last.iter().any(|word| SHELLS.contains(&base_name(word)));
         if mentions("trap") || is_nested {
-            UNKNOWN
+            DEFAULT_REACTION
         } else if is_simple && (last[0] == "exec" || !is_dash) {
-            self.guess(last)
+            self.infer_reaction(last)
         } else if self.is_pid_1 && !mentions("exec") {
-            Guess(Reaction::Ignore, "a shell without `exec` stays PID 1 and does not pass the stop signal on")
+            AssumedReaction(
+                SigtermReaction::Ignore,
+                "a shell without `exec` stays PID 1 and does not pass the stop signal on",
+            )
         } else {
-            UNKNOWN
+            DEFAULT_REACTION
         }
     }
 }
 
 /// Whether gunicorn's arguments select its `gthread` workers, which more than one thread also does.
-fn is_threaded(arguments: &[&str]) -> bool {
+fn uses_gthread_workers(arguments: &[&str]) -> bool {
     let words: Vec<&str> = arguments.iter().flat_map(|argument| argument.split('=')).collect();
     let value = |flags: &[&str]| words.windows(2).find(|pair| flags.contains(&pair[0])).map(|pair| pair[1]);
     match value(&["-k", "--worker-class"]) {

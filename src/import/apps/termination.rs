@@ -1,46 +1,46 @@
 //! How a workload's pods stop: the preStop hook of the serving container, the grace period and SIGTERM.
 
 use super::hook_events::HookEvents;
-use super::hooks::{Hook, hook};
-use super::lookup::Lookup;
+use super::hooks::{HookEffect, analyze_hook};
+use super::lookup::ObjectIndex;
 use super::services::Service;
 use super::{App, image_name, mesh, sigterm};
 use crate::base::Version;
 use crate::import::message::{Message, code};
-use crate::import::node::At;
-use crate::import::sheet::{Origin, seconds};
+use crate::import::tables::{Origin, toml_seconds};
+use crate::import::tree::YamlRef;
 
 /// The first minor version that enables the `sleep` action by default. Source: KEP-3960.
 pub(in crate::import) const SLEEP_ACTION_MINOR: u16 = 30;
 /// The default terminationGracePeriodSeconds. Source: kubernetes/api `core/v1/types.go`.
-pub(in crate::import) const DEFAULT_GRACE: u64 = 30;
+pub(in crate::import) const DEFAULT_GRACE_SECONDS: u64 = 30;
 /// How long CoreDNS keeps answering after SIGTERM, in seconds.
 /// Source: kubernetes `cmd/kubeadm/app/phases/addons/dns/manifests.go`, `lameduck 5s`.
 const COREDNS_LAMEDUCK: u64 = 5;
 
 /// The inputs needed to decide whether a preStop hook works, and to report one that does not.
-pub(in crate::import) struct Context<'c, 'a> {
-    pub(in crate::import) lookup: &'c Lookup<'a>,
+pub(in crate::import) struct TerminationContext<'c, 'a> {
+    pub(in crate::import) lookup: &'c ObjectIndex<'a>,
     /// The Kubernetes version before the upgrade.
     pub(in crate::import) version: Version,
     /// Formats a location as `FILE:LINE`.
-    pub(in crate::import) place: &'c dyn Fn(At<'_>) -> String,
+    pub(in crate::import) place: &'c dyn Fn(YamlRef<'_>) -> String,
 }
 
 /// A container's preStop hook.
 #[derive(Clone, Copy)]
 struct PreStop<'a> {
-    hook: Hook,
+    hook: HookEffect,
     /// The hook in the manifest, or the Event that shows it failing.
-    at: At<'a>,
+    at: YamlRef<'a>,
 }
 
 /// Sets `pre_stop`, `grace` and `on_sigterm` once the workloads have their clients. Returns a warning for each hook
 /// that does not delay SIGTERM.
-pub(in crate::import) fn rows<'a>(
+pub(in crate::import) fn add_termination_rows<'a>(
     apps: &mut [App<'a>],
     services: &[Service<'a>],
-    context: &Context<'_, 'a>,
+    context: &TerminationContext<'_, 'a>,
 ) -> Vec<Message> {
     let events = HookEvents::new(context.lookup);
     let mut ports: Vec<Vec<&str>> = vec![Vec::new(); apps.len()];
@@ -49,30 +49,31 @@ pub(in crate::import) fn rows<'a>(
     }
     let mut warnings = Vec::new();
     for (app, ports) in apps.iter_mut().zip(ports) {
-        let servers = servers(app, &ports);
-        let hooks = servers.iter().map(|container| (*container, pre_stop(app, *container, &events, context)));
-        let delay = |(_, pre_stop): &(At<'_>, Option<PreStop<'_>>)| pre_stop.map_or(0, |it| it.hook.millis());
+        let servers = serving_containers(app, &ports);
+        let hooks = servers.iter().map(|container| (*container, effective_pre_stop(app, *container, &events, context)));
+        let delay =
+            |(_, pre_stop): &(YamlRef<'_>, Option<PreStop<'_>>)| pre_stop.map_or(0, |it| it.hook.delay_millis());
         // Requests fail once the first server container stops. Without clients, only the slowest hook matters, because
         // it delays the pod's deletion.
         let decisive = if app.has_clients() { hooks.min_by_key(delay) } else { hooks.max_by_key(delay) };
-        let grace = app.pod.count_at("terminationGracePeriodSeconds");
+        let grace = app.pod.u64_at("terminationGracePeriodSeconds");
         match decisive {
             Some((_, Some(pre_stop))) => {
-                hook_rows(app, pre_stop, grace);
-                warnings.extend(warning(app, pre_stop, context));
+                add_pre_stop_rows(app, pre_stop, grace);
+                warnings.extend(ineffective_hook_warning(app, pre_stop, context));
             }
-            Some((container, None)) if is_lame_duck(app, container, context.lookup) => {
+            Some((container, None)) if is_coredns_with_lameduck(app, container, context.lookup) => {
                 let reason =
                     "CoreDNS keeps answering after SIGTERM for its `lameduck` period, as kubeadm configures it";
-                app.table.guessed("pre_stop", seconds(COREDNS_LAMEDUCK), reason);
+                app.table.add_assumed("pre_stop", toml_seconds(COREDNS_LAMEDUCK), reason);
             }
             Some((_, None)) | None => {}
         }
-        if let Some((count, at)) = grace.zip(app.pod.key("terminationGracePeriodSeconds")) {
-            app.table.taken("grace", seconds(count), at.spot());
+        if let Some((count, at)) = grace.zip(app.pod.field("terminationGracePeriodSeconds")) {
+            app.table.add_from_input("grace", toml_seconds(count), at.location());
         }
         if app.has_clients() {
-            sigterm::row(app, &servers);
+            sigterm::add_sigterm_row(app, &servers);
         }
     }
     warnings
@@ -81,13 +82,14 @@ pub(in crate::import) fn rows<'a>(
 /// Returns the containers that listen on one of the Services' target ports or, if none declares one, all regular
 /// containers. Native sidecars stop later, and a mesh proxy has its own `sidecar` key, so neither kind of container is
 /// returned.
-pub(in crate::import) fn servers<'a>(app: &App<'a>, ports: &[&str]) -> Vec<At<'a>> {
-    let mut containers: Vec<At<'a>> = app.pod.list("containers").collect();
-    if !containers.iter().all(mesh::is_proxy) {
-        containers.retain(|container| !mesh::is_proxy(container));
+pub(in crate::import) fn serving_containers<'a>(app: &App<'a>, ports: &[&str]) -> Vec<YamlRef<'a>> {
+    let mut containers: Vec<YamlRef<'a>> = app.pod.items_at("containers").collect();
+    if !containers.iter().all(mesh::is_mesh_proxy) {
+        containers.retain(|container| !mesh::is_mesh_proxy(container));
     }
-    let listens = |container: &At<'_>| {
-        let declared = container.list("ports").flat_map(|port| [port.text_at("containerPort"), port.text_at("name")]);
+    let listens = |container: &YamlRef<'_>| {
+        let declared =
+            container.items_at("ports").flat_map(|port| [port.text_at("containerPort"), port.text_at("name")]);
         declared.flatten().any(|port| ports.contains(&port))
     };
     if containers.iter().any(listens) {
@@ -96,59 +98,63 @@ pub(in crate::import) fn servers<'a>(app: &App<'a>, ports: &[&str]) -> Vec<At<'a
     containers
 }
 
-fn pre_stop<'a>(
+fn effective_pre_stop<'a>(
     app: &App<'a>,
-    container: At<'a>,
+    container: YamlRef<'a>,
     events: &HookEvents<'a>,
-    context: &Context<'_, 'a>,
+    context: &TerminationContext<'_, 'a>,
 ) -> Option<PreStop<'a>> {
     let at = container.get("lifecycle.preStop")?;
     // The API server stores the `sleep` action only if its feature gate is enabled.
     let supports_sleep = context.version.at_least(1, SLEEP_ACTION_MINOR) || app.object.at.get("metadata.uid").is_some();
-    let no_delay = |reason, at| PreStop { hook: Hook::NoDelay { reason }, at };
-    Some(match hook(at) {
-        Hook::Sleeps { native: true, .. } if !supports_sleep => {
+    let no_delay = |reason, at| PreStop { hook: HookEffect::NoDelay { reason }, at };
+    Some(match analyze_hook(at) {
+        HookEffect::Sleeps { native: true, .. } if !supports_sleep => {
             no_delay("uses the `sleep` action, which needs Kubernetes 1.30 or later", at)
         }
-        Hook::Sleeps { .. } | Hook::Estimated { .. } if needs_missing_shell(container, at) => {
+        HookEffect::Sleeps { .. } | HookEffect::Estimated { .. } if needs_missing_shell(container, at) => {
             no_delay("runs a shell or `sleep`, which a distroless image does not contain", at)
         }
-        hook @ (Hook::Sleeps { native: true, .. } | Hook::NoDelay { .. }) => PreStop { hook, at },
-        hook @ (Hook::Sleeps { native: false, .. } | Hook::Estimated { .. }) => events
-            .failure(app, container, context.lookup)
+        hook @ (HookEffect::Sleeps { native: true, .. } | HookEffect::NoDelay { .. }) => PreStop { hook, at },
+        hook @ (HookEffect::Sleeps { native: false, .. } | HookEffect::Estimated { .. }) => events
+            .latest_failure(app, container, context.lookup)
             .map_or(PreStop { hook, at }, |event| no_delay("fails, according to a FailedPreStopHook event", event)),
     })
 }
 
 /// Whether the hook runs a shell or `sleep` in a distroless image, which has neither except in its `debug` variant.
-fn needs_missing_shell(container: At<'_>, hook: At<'_>) -> bool {
+fn needs_missing_shell(container: YamlRef<'_>, hook: YamlRef<'_>) -> bool {
     let image = container.text_at("image").unwrap_or_default();
-    let program = hook.list("exec.command").next().and_then(At::text).and_then(|path| path.rsplit('/').next());
+    let program = hook.items_at("exec.command").next().and_then(YamlRef::text).and_then(|path| path.rsplit('/').next());
     image.contains("distroless") && !image.contains("debug") && matches!(program, Some("sh" | "bash" | "sleep"))
 }
 
 /// Sets `pre_stop` and `pre_stop_kind`. `grace` is the termination grace period in seconds.
-fn hook_rows(app: &mut App<'_>, PreStop { hook, at }: PreStop<'_>, grace: Option<u64>) {
+fn add_pre_stop_rows(app: &mut App<'_>, PreStop { hook, at }: PreStop<'_>, grace: Option<u64>) {
     if grace == Some(0) {
         let reason = "terminationGracePeriodSeconds is 0, so the hook has no time to run";
-        return app.table.lose("lifecycle.preStop", reason, at.spot());
+        return app.table.add_unsupported("lifecycle.preStop", reason, at.location());
     }
     let (millis, origin) = match hook {
-        Hook::Sleeps { .. } | Hook::NoDelay { .. } => (hook.millis(), Origin::Taken(at.spot())),
+        HookEffect::Sleeps { .. } | HookEffect::NoDelay { .. } => (hook.delay_millis(), Origin::Taken(at.location())),
         // The hook was presumably written to fit into the grace period, so an estimate takes at most half of it.
-        Hook::Estimated { millis, reason } => {
-            (grace.map_or(millis, |count| millis.min(count.saturating_mul(500))), Origin::guess(reason))
+        HookEffect::Estimated { millis, reason } => {
+            (grace.map_or(millis, |count| millis.min(count.saturating_mul(500))), Origin::assumed(reason))
         }
     };
-    let value = if millis.is_multiple_of(1000) { seconds(millis / 1000) } else { format!("\"{millis}ms\"") };
-    app.table.row("pre_stop", value, origin);
-    if matches!(hook, Hook::Sleeps { native: true, .. }) {
-        app.table.taken("pre_stop_kind", "\"sleep\"", at.spot());
+    let value = if millis.is_multiple_of(1000) { toml_seconds(millis / 1000) } else { format!("\"{millis}ms\"") };
+    app.table.add_row("pre_stop", value, origin);
+    if matches!(hook, HookEffect::Sleeps { native: true, .. }) {
+        app.table.add_from_input("pre_stop_kind", "\"sleep\"", at.location());
     }
 }
 
-fn warning(app: &App<'_>, pre_stop: PreStop<'_>, context: &Context<'_, '_>) -> Option<Message> {
-    let Hook::NoDelay { reason } = pre_stop.hook else { return None };
+fn ineffective_hook_warning(
+    app: &App<'_>,
+    pre_stop: PreStop<'_>,
+    context: &TerminationContext<'_, '_>,
+) -> Option<Message> {
+    let HookEffect::NoDelay { reason } = pre_stop.hook else { return None };
     let object = &app.object;
     let text = format!(
         "the preStop hook of {} {}/{} does not keep the pod serving: it {reason}",
@@ -156,15 +162,15 @@ fn warning(app: &App<'_>, pre_stop: PreStop<'_>, context: &Context<'_, '_>) -> O
     );
     let help = "sleep first: use `sleep: {seconds: 10}` on Kubernetes 1.30 or later, or `exec: {command: [sleep, \
         \"10\"]}` if the image contains `sleep`";
-    app.has_clients().then(|| Message::warning(code::DOUBTFUL, (context.place)(pre_stop.at), text).help(help))
+    app.has_clients().then(|| Message::warning(code::DOUBTFUL, (context.place)(pre_stop.at), text).with_help(help))
 }
 
 /// Whether the container is CoreDNS, unless its Corefile is in the input and has no `lameduck` period.
-fn is_lame_duck(app: &App<'_>, container: At<'_>, lookup: &Lookup<'_>) -> bool {
-    let corefile = |volume: At<'_>| {
+fn is_coredns_with_lameduck(app: &App<'_>, container: YamlRef<'_>, lookup: &ObjectIndex<'_>) -> bool {
+    let corefile = |volume: YamlRef<'_>| {
         let config = lookup.get("ConfigMap", app.object.namespace, volume.text_at("configMap.name")?)?;
         config.at.text_at("data.Corefile")
     };
     image_name(container).contains("coredns")
-        && app.pod.list("volumes").find_map(corefile).is_none_or(|text| text.contains("lameduck"))
+        && app.pod.items_at("volumes").find_map(corefile).is_none_or(|text| text.contains("lameduck"))
 }

@@ -2,27 +2,27 @@
 
 use std::collections::BTreeSet;
 
-use super::lookup::Lookup;
-use super::{App, Shape};
-use crate::import::node::At;
+use super::lookup::ObjectIndex;
+use super::{App, WorkloadKind};
 use crate::import::objects::Object;
-use crate::import::sheet::Known;
+use crate::import::tables::Sourced;
+use crate::import::tree::YamlRef;
 
-const DEFAULT_CLASS: [&str; 2] =
+const DEFAULT_CLASS_ANNOTATIONS: [&str; 2] =
     ["storageclass.kubernetes.io/is-default-class", "storageclass.beta.kubernetes.io/is-default-class"];
 /// Parts of the names of provisioners and classes whose volumes stay on one node. Sources: Kubernetes documentation,
 /// "Local" volumes; Rancher's local-path-provisioner; OpenEBS; TopoLVM.
-const LOCAL: [&str; 7] =
+const NODE_LOCAL_PROVISIONERS: [&str; 7] =
     ["no-provisioner", "local-path", "local-storage", "openebs.io/local", "topolvm", "hostpath", "local.csi"];
 /// Parts of the names of provisioners and classes whose file systems any node can mount.
-const SHARED: [&str; 8] =
+const SHARED_FS_PROVISIONERS: [&str; 8] =
     ["efs.csi", "efs-", "filestore", "azure-file", "azurefile", "file.csi.azure", "nfs", "cephfs"];
 /// In-tree volume sources that are zonal even without a node affinity.
 const CLOUD_DISKS: [&str; 3] = ["awsElasticBlockStore", "gcePersistentDisk", "azureDisk"];
 
 /// Where a claim's pod can run, from the least to the most restrictive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Binding {
+enum VolumeBinding {
     /// The pod can run on any node, without waiting for the volume to detach.
     Anywhere,
     /// The pod can run on any node, once the volume is detached from the previous node.
@@ -32,114 +32,119 @@ enum Binding {
 }
 
 /// Sets `volume` and `local_data`.
-pub(in crate::import) fn rows(app: &mut App<'_>, lookup: &Lookup<'_>) {
-    if app.shape == Shape::DaemonSet {
+pub(in crate::import) fn add_volume_rows(app: &mut App<'_>, lookup: &ObjectIndex<'_>) {
+    if app.shape == WorkloadKind::DaemonSet {
         return;
     }
-    if let Some(Known { value, origin }) = bindings(app, lookup).into_iter().max_by_key(|binding| binding.value) {
+    if let Some(Sourced { value, origin }) = claim_bindings(app, lookup).into_iter().max_by_key(|binding| binding.value)
+    {
         let volume = match value {
-            Binding::Node => "{ binds = \"node\" }",
-            Binding::Zone => "{}",
-            Binding::AnyZone if has_one_zone(lookup) => "{}",
-            Binding::AnyZone => {
+            VolumeBinding::Node => "{ binds = \"node\" }",
+            VolumeBinding::Zone => "{}",
+            VolumeBinding::AnyZone if has_one_zone(lookup) => "{}",
+            VolumeBinding::AnyZone => {
                 let reason = "the time to detach and attach a volume that is not tied to a zone is not simulated";
-                app.table.lose("PersistentVolume", reason, app.object.at.spot());
+                app.table.add_unsupported("PersistentVolume", reason, app.object.at.location());
                 "\"none\""
             }
-            Binding::Anywhere => "\"none\"",
+            VolumeBinding::Anywhere => "\"none\"",
         };
-        app.table.row("volume", volume, origin);
+        app.table.add_row("volume", volume, origin);
     }
-    if let Some(at) = app.pod.list("volumes").find(|volume| volume.node.child("emptyDir").is_some()) {
-        app.table.taken("local_data", true, at.spot());
+    if let Some(at) = app.pod.items_at("volumes").find(|volume| volume.node.child("emptyDir").is_some()) {
+        app.table.add_from_input("local_data", true, at.location());
     }
-    if let Some(at) = app.pod.list("volumes").find(|volume| volume.key("hostPath").is_some()) {
-        app.table.lose(
+    if let Some(at) = app.pod.items_at("volumes").find(|volume| volume.field("hostPath").is_some()) {
+        app.table.add_unsupported(
             "hostPath",
             "data in a hostPath volume stays on the old node when the pod is rescheduled",
-            at.spot(),
+            at.location(),
         );
     }
 }
 
 /// Returns the placement restriction of each of the workload's PersistentVolumeClaims.
-fn bindings(app: &App<'_>, lookup: &Lookup<'_>) -> Vec<Known<Binding>> {
+fn claim_bindings(app: &App<'_>, lookup: &ObjectIndex<'_>) -> Vec<Sourced<VolumeBinding>> {
     let claim = |name: &str| lookup.get("PersistentVolumeClaim", app.object.namespace, name);
     let mut found = Vec::new();
-    for template in app.object.at.list("spec.volumeClaimTemplates") {
+    for template in app.object.at.items_at("spec.volumeClaimTemplates") {
         // The claims that a live StatefulSet has created show their actual volumes.
         let prefix = format!("{}-{}", template.text_at("metadata.name").unwrap_or_default(), app.object.name);
         let created = (0..app.replicas.value).map_while(|ordinal| claim(&format!("{prefix}-{ordinal}")));
-        let strictest = created.map(|claim| of_claim(claim.at, lookup)).max_by_key(|binding| binding.value);
-        found.push(strictest.unwrap_or_else(|| of_claim(template, lookup)));
+        let strictest = created.map(|claim| binding_of_claim(claim.at, lookup)).max_by_key(|binding| binding.value);
+        found.push(strictest.unwrap_or_else(|| binding_of_claim(template, lookup)));
     }
-    for name in app.pod.list("volumes").filter_map(|volume| volume.text_at("persistentVolumeClaim.claimName")) {
-        let missing = || Known::guessed(Binding::Zone, "zonal disk (the PersistentVolumeClaim is not in the input)");
-        found.push(claim(name).map_or_else(missing, |claim| of_claim(claim.at, lookup)));
+    for name in app.pod.items_at("volumes").filter_map(|volume| volume.text_at("persistentVolumeClaim.claimName")) {
+        let missing =
+            || Sourced::assumed(VolumeBinding::Zone, "zonal disk (the PersistentVolumeClaim is not in the input)");
+        found.push(claim(name).map_or_else(missing, |claim| binding_of_claim(claim.at, lookup)));
     }
     found
 }
 
-fn of_claim(claim: At<'_>, lookup: &Lookup<'_>) -> Known<Binding> {
-    let is_many = |mode: At<'_>| matches!(mode.text(), Some("ReadWriteMany" | "ReadOnlyMany"));
-    let is_shared = claim.list("spec.accessModes").any(is_many);
-    if let Some(volume) = claim.text_at("spec.volumeName").and_then(|name| lookup.global("PersistentVolume", name)) {
-        return Known::taken(of_volume(&volume, is_shared), volume.at.spot());
+fn binding_of_claim(claim: YamlRef<'_>, lookup: &ObjectIndex<'_>) -> Sourced<VolumeBinding> {
+    let is_many = |mode: YamlRef<'_>| matches!(mode.text(), Some("ReadWriteMany" | "ReadOnlyMany"));
+    let is_shared = claim.items_at("spec.accessModes").any(is_many);
+    if let Some(volume) =
+        claim.text_at("spec.volumeName").and_then(|name| lookup.get_cluster_scoped("PersistentVolume", name))
+    {
+        return Sourced::from_input(binding_of_volume(&volume, is_shared), volume.at.location());
     }
-    let annotated = || claim.get("metadata.annotations")?.key("volume.beta.kubernetes.io/storage-class")?.text();
+    let annotated = || claim.get("metadata.annotations")?.field("volume.beta.kubernetes.io/storage-class")?.text();
     let name = annotated().or(claim.text_at("spec.storageClassName"));
     let class = match name {
-        Some(name) => lookup.global("StorageClass", name),
-        None => lookup.default_class("StorageClass", &DEFAULT_CLASS),
+        Some(name) => lookup.get_cluster_scoped("StorageClass", name),
+        None => lookup.default_class("StorageClass", &DEFAULT_CLASS_ANNOTATIONS),
     };
-    let provisioner = class.and_then(|class| class.at.key("provisioner"));
-    let text = provisioner.and_then(At::text).or(name).unwrap_or_default();
+    let provisioner = class.and_then(|class| class.at.field("provisioner"));
+    let text = provisioner.and_then(YamlRef::text).or(name).unwrap_or_default();
     let binding = match text {
-        _ if contains_any(text, &LOCAL) => Binding::Node,
-        _ if is_shared => return Known::taken(Binding::Anywhere, claim.spot()),
-        _ if contains_any(text, &SHARED) => Binding::Anywhere,
-        _ => Binding::Zone,
+        _ if contains_any(text, &NODE_LOCAL_PROVISIONERS) => VolumeBinding::Node,
+        _ if is_shared => return Sourced::from_input(VolumeBinding::Anywhere, claim.location()),
+        _ if contains_any(text, &SHARED_FS_PROVISIONERS) => VolumeBinding::Anywhere,
+        _ => VolumeBinding::Zone,
     };
     match provisioner {
-        Some(at) => Known::taken(binding, at.spot()),
-        None if binding == Binding::Zone => Known::guessed(
+        Some(at) => Sourced::from_input(binding, at.location()),
+        None if binding == VolumeBinding::Zone => Sourced::assumed(
             binding,
             "each pod has a zonal disk with default timings (the StorageClass is not in the input)",
         ),
-        None => Known::guessed(binding, "based on the name of the StorageClass, which is not in the input"),
+        None => Sourced::assumed(binding, "based on the name of the StorageClass, which is not in the input"),
     }
 }
 
 /// Classifies a bound PersistentVolume. The scheduler follows its node affinity and zone labels, whatever its access
 /// mode.
-fn of_volume(volume: &Object<'_>, is_shared: bool) -> Binding {
-    let terms = volume.at.list("spec.nodeAffinity.required.nodeSelectorTerms");
-    let rules = terms.flat_map(|term| term.list("matchExpressions").chain(term.list("matchFields")));
+fn binding_of_volume(volume: &Object<'_>, is_shared: bool) -> VolumeBinding {
+    let terms = volume.at.items_at("spec.nodeAffinity.required.nodeSelectorTerms");
+    let rules = terms.flat_map(|term| term.items_at("matchExpressions").chain(term.items_at("matchFields")));
     let keys: Vec<&str> = rules.filter_map(|rule| rule.text_at("key")).collect();
-    let is_source = |source: &str| volume.at.key("spec").is_some_and(|spec| spec.key(source).is_some());
+    let is_source = |source: &str| volume.at.field("spec").is_some_and(|spec| spec.field(source).is_some());
     let is_attached = ["csi", "rbd", "iscsi", "fc"].into_iter().any(is_source)
-        && !contains_any(volume.at.text_at("spec.csi.driver").unwrap_or_default(), &SHARED);
-    if is_source("local") || keys.iter().any(|key| !is_zone(key) && !key.ends_with("region")) {
-        Binding::Node
-    } else if keys.iter().any(|key| is_zone(key))
-        || volume.labels().iter().any(|(key, _)| is_zone(key))
+        && !contains_any(volume.at.text_at("spec.csi.driver").unwrap_or_default(), &SHARED_FS_PROVISIONERS);
+    if is_source("local") || keys.iter().any(|key| !is_zone_label(key) && !key.ends_with("region")) {
+        VolumeBinding::Node
+    } else if keys.iter().any(|key| is_zone_label(key))
+        || volume.labels().iter().any(|(key, _)| is_zone_label(key))
         || CLOUD_DISKS.into_iter().any(is_source)
     {
-        Binding::Zone
+        VolumeBinding::Zone
     } else if is_attached && !is_shared {
-        Binding::AnyZone
+        VolumeBinding::AnyZone
     } else {
-        Binding::Anywhere
+        VolumeBinding::Anywhere
     }
 }
 
 /// Whether all Nodes are in one zone, so that a zonal volume can move to any node.
-fn has_one_zone(lookup: &Lookup<'_>) -> bool {
-    let zone = |node: Object<'_>| node.labels().iter().find(|(key, _)| is_zone(key)).map(|(_, zone)| zone.to_string());
-    lookup.all("Node").map(zone).collect::<BTreeSet<_>>().len() == 1
+fn has_one_zone(lookup: &ObjectIndex<'_>) -> bool {
+    let zone =
+        |node: Object<'_>| node.labels().iter().find(|(key, _)| is_zone_label(key)).map(|(_, zone)| zone.to_string());
+    lookup.all_of_kind("Node").map(zone).collect::<BTreeSet<_>>().len() == 1
 }
 
-fn is_zone(key: &str) -> bool {
+fn is_zone_label(key: &str) -> bool {
     key.ends_with("/zone")
 }
 

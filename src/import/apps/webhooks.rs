@@ -6,14 +6,14 @@ use super::App;
 use super::services::Service;
 use crate::base::CollectMap;
 use crate::import::kinds::Kind;
-use crate::import::naming::Names;
-use crate::import::node::At;
+use crate::import::naming::UniqueNames;
 use crate::import::objects::{Labels, Object};
 use crate::import::selector::Selector;
-use crate::import::sheet::{Lost, Table, quoted, seconds};
+use crate::import::tables::{Table, UnsupportedField, toml_seconds, toml_string};
+use crate::import::tree::YamlRef;
 
 /// The API group and resource of everything that is written during an upgrade.
-const WRITTEN: [(&str, &str); 11] = [
+const RESOURCES_WRITTEN_BY_UPGRADE: [(&str, &str); 11] = [
     ("", "pods"),
     ("", "pods/eviction"),
     ("", "pods/binding"),
@@ -28,26 +28,26 @@ const WRITTEN: [(&str, &str); 11] = [
 ];
 
 /// Builds the `[[webhook]]` tables.
-pub(in crate::import) fn tables(
+pub(in crate::import) fn webhook_tables(
     objects: &[Object<'_>],
     apps: &[App<'_>],
     services: &[Service<'_>],
-    lost: &mut Vec<Lost>,
+    lost: &mut Vec<UnsupportedField>,
 ) -> Vec<Table> {
-    let (mut tables, mut names) = (Vec::new(), Names::default());
+    let (mut tables, mut names) = (Vec::new(), UniqueNames::default());
     for object in objects.iter().filter(|object| object.kind == Kind::Webhooks) {
         let mutating = object.word.starts_with("Mutating");
-        for webhook in object.at.list("webhooks") {
+        for webhook in object.at.items_at("webhooks") {
             let name = webhook.text_at("name").unwrap_or(object.name);
             let mut lose = |reason: &str| {
                 let reason = format!("`{name}`: {reason}");
-                lost.push(Lost { field: "webhook".to_owned(), reason, spot: webhook.spot() });
+                lost.push(UnsupportedField { field: "webhook".to_owned(), reason, spot: webhook.location() });
             };
-            if webhook.list("rules").next().is_none() {
+            if webhook.items_at("rules").next().is_none() {
                 lose("the webhook's rules are added at run time; export the object from the live cluster");
                 continue;
             }
-            let rules = rules(webhook, objects);
+            let rules = intercepted_writes(webhook, objects);
             if rules.is_empty() {
                 continue;
             }
@@ -61,19 +61,23 @@ pub(in crate::import) fn tables(
                 continue;
             };
             let mut table = Table::new("[[webhook]]");
-            table.taken("name", quoted(&names.give(&[name])), webhook.spot());
-            table.taken("app", quoted(&apps[*app].name), webhook.get("clientConfig").map_or(webhook.spot(), At::spot));
-            let list: Vec<String> = rules.iter().map(|rule| quoted(rule)).collect();
-            table.taken(
+            table.add_from_input("name", toml_string(&names.allocate(&[name])), webhook.location());
+            table.add_from_input(
+                "app",
+                toml_string(&apps[*app].name),
+                webhook.get("clientConfig").map_or(webhook.location(), YamlRef::location),
+            );
+            let list: Vec<String> = rules.iter().map(|rule| toml_string(rule)).collect();
+            table.add_from_input(
                 "rules",
                 format!("[{}]", list.join(", ")),
-                webhook.get("rules").map_or(webhook.spot(), At::spot),
+                webhook.get("rules").map_or(webhook.location(), YamlRef::location),
             );
             if mutating {
-                table.taken("type", "\"mutating\"", object.at.spot());
+                table.add_from_input("type", "\"mutating\"", object.at.location());
             }
-            manners(&mut table, webhook, object.api.ends_with("v1beta1"));
-            exempt(&mut table, webhook, apps, objects);
+            add_failure_policy_and_timeout(&mut table, webhook, object.api.ends_with("v1beta1"));
+            add_exempt_workloads(&mut table, webhook, apps, objects);
             tables.push(table);
         }
     }
@@ -82,27 +86,28 @@ pub(in crate::import) fn tables(
 
 /// Sets a webhook's failure policy and timeout. `old` selects the v1beta1 defaults. Sources: kubernetes
 /// `pkg/apis/admissionregistration/v1/defaults.go`, `v1beta1`.
-fn manners(table: &mut Table, webhook: At<'_>, old: bool) {
+fn add_failure_policy_and_timeout(table: &mut Table, webhook: YamlRef<'_>, old: bool) {
     match webhook.get("failurePolicy") {
-        Some(at) if at.text() == Some("Ignore") => table.taken("failure_policy", "\"Ignore\"", at.spot()),
-        None if old => table.taken("failure_policy", "\"Ignore\"", webhook.spot()),
+        Some(at) if at.text() == Some("Ignore") => table.add_from_input("failure_policy", "\"Ignore\"", at.location()),
+        None if old => table.add_from_input("failure_policy", "\"Ignore\"", webhook.location()),
         Some(_) | None => {}
     }
-    match webhook.get("timeoutSeconds").and_then(|at| Some((at.whole()?, at.spot()))) {
-        Some((count, spot)) => table.taken("timeout", seconds(count.clamp(1, 30) as u64), spot),
-        None if old => table.taken("timeout", seconds(30), webhook.spot()),
+    match webhook.get("timeoutSeconds").and_then(|at| Some((at.as_int()?, at.location()))) {
+        Some((count, spot)) => table.add_from_input("timeout", toml_seconds(count.clamp(1, 30) as u64), spot),
+        None if old => table.add_from_input("timeout", toml_seconds(30), webhook.location()),
         None => {}
     }
 }
 
-fn rules(webhook: At<'_>, objects: &[Object<'_>]) -> Vec<String> {
+fn intercepted_writes(webhook: YamlRef<'_>, objects: &[Object<'_>]) -> Vec<String> {
     let mut found: Vec<String> = Vec::new();
-    let leases = fits_namespace(webhook, "kube-node-lease", &namespaces(objects));
-    for rule in webhook.list("rules") {
-        let has =
-            |field: &str, wanted: &str| rule.list(field).filter_map(At::text).any(|text| text == "*" || text == wanted);
-        let operations: Vec<&str> = rule.list("operations").filter_map(At::text).collect();
-        let named: Vec<&str> = rule.list("resources").filter_map(At::text).collect();
+    let leases = matches_namespace(webhook, "kube-node-lease", &namespace_labels(objects));
+    for rule in webhook.items_at("rules") {
+        let has = |field: &str, wanted: &str| {
+            rule.items_at(field).filter_map(YamlRef::text).any(|text| text == "*" || text == wanted)
+        };
+        let operations: Vec<&str> = rule.items_at("operations").filter_map(YamlRef::text).collect();
+        let named: Vec<&str> = rule.items_at("resources").filter_map(YamlRef::text).collect();
         let matches = |resource: &str| {
             let (own, part) = resource.split_once('/').unwrap_or((resource, ""));
             named.iter().any(|text| match text.split_once('/') {
@@ -115,7 +120,7 @@ fn rules(webhook: At<'_>, objects: &[Object<'_>]) -> Vec<String> {
             Some("Cluster") => resource.starts_with("nodes"),
             Some(_) | None => true,
         };
-        for (group, resource) in WRITTEN {
+        for (group, resource) in RESOURCES_WRITTEN_BY_UPGRADE {
             if !has("apiGroups", group) || !matches(resource) || !scoped(resource) || resource == "leases" && !leases {
                 continue;
             }
@@ -133,13 +138,13 @@ fn rules(webhook: At<'_>, objects: &[Object<'_>]) -> Vec<String> {
 }
 
 /// The labels of each Namespace in the input.
-fn namespaces<'a>(objects: &[Object<'a>]) -> BTreeMap<&'a str, Labels<'a>> {
+fn namespace_labels<'a>(objects: &[Object<'a>]) -> BTreeMap<&'a str, Labels<'a>> {
     objects.iter().filter(|object| object.kind == Kind::Namespace).map(|it| (it.name, it.labels())).collect_map()
 }
 
 /// Whether a webhook's `namespaceSelector` matches this namespace.
-fn fits_namespace(webhook: At<'_>, namespace: &str, namespaces: &BTreeMap<&str, Labels<'_>>) -> bool {
-    let Some(selector) = webhook.get("namespaceSelector").map(Selector::of) else { return true };
+fn matches_namespace(webhook: YamlRef<'_>, namespace: &str, namespaces: &BTreeMap<&str, Labels<'_>>) -> bool {
+    let Some(selector) = webhook.get("namespaceSelector").map(Selector::from_label_selector) else { return true };
     let mut labels = namespaces.get(namespace).cloned().unwrap_or_default();
     // Since Kubernetes 1.21, every namespace has this label.
     labels.push(("kubernetes.io/metadata.name", namespace));
@@ -147,21 +152,21 @@ fn fits_namespace(webhook: At<'_>, namespace: &str, namespaces: &BTreeMap<&str, 
 }
 
 /// Sets `exempt` to the workloads that the webhook's namespace and object selectors exclude.
-fn exempt(table: &mut Table, webhook: At<'_>, apps: &[App<'_>], objects: &[Object<'_>]) {
-    let by_object = webhook.get("objectSelector").map(Selector::of).unwrap_or_default();
-    let namespaces = namespaces(objects);
+fn add_exempt_workloads(table: &mut Table, webhook: YamlRef<'_>, apps: &[App<'_>], objects: &[Object<'_>]) {
+    let by_object = webhook.get("objectSelector").map(Selector::from_label_selector).unwrap_or_default();
+    let namespaces = namespace_labels(objects);
     let asked =
-        |app: &&App<'_>| fits_namespace(webhook, app.object.namespace, &namespaces) && by_object.fits(&app.labels);
-    let free: Vec<String> = apps.iter().filter(|app| !asked(app)).map(|app| quoted(&app.name)).collect();
+        |app: &&App<'_>| matches_namespace(webhook, app.object.namespace, &namespaces) && by_object.fits(&app.labels);
+    let free: Vec<String> = apps.iter().filter(|app| !asked(app)).map(|app| toml_string(&app.name)).collect();
     let at = webhook.get("namespaceSelector").or(webhook.get("objectSelector"));
     if let Some(at) = at.filter(|_| !free.is_empty()) {
-        table.taken("exempt", format!("[{}]", free.join(", ")), at.spot());
+        table.add_from_input("exempt", format!("[{}]", free.join(", ")), at.location());
     }
     if let Some(at) = webhook.get("matchConditions") {
-        table.lose(
+        table.add_unsupported(
             "matchConditions",
             "CEL expressions are not evaluated, so the simulated webhook is called more often than the real one",
-            at.spot(),
+            at.location(),
         );
     }
 }

@@ -2,26 +2,26 @@
 
 use std::collections::BTreeMap;
 
-use super::{App, Shape};
+use super::{App, WorkloadKind};
 use crate::base::ColdSort;
+use crate::import::cluster::is_static_pod;
 use crate::import::kinds::Kind;
-use crate::import::machines::is_static;
 use crate::import::message::{Message, code};
-use crate::import::naming::Names;
-use crate::import::node::At;
-use crate::import::objects::{Object, is_patch, labels};
+use crate::import::naming::UniqueNames;
+use crate::import::objects::{Object, labels_at, template_lacks_containers};
 use crate::import::selector::Selector;
-use crate::import::sheet::{Known, Table};
+use crate::import::tables::{Sourced, Table};
+use crate::import::tree::YamlRef;
 
 /// The workloads, sorted by namespace and name, and a warning for each one that is skipped.
-pub(in crate::import) fn workloads<'a>(
+pub(in crate::import) fn find_workloads<'a>(
     objects: &[Object<'a>],
-    place: &dyn Fn(At<'_>) -> String,
+    place: &dyn Fn(YamlRef<'_>) -> String,
 ) -> (Vec<App<'a>>, Vec<Message>) {
     let (mut apps, mut messages) = (Vec::new(), Vec::new());
     for object in objects {
-        let Some(shape) = made(object, objects) else { continue };
-        match templated(object, shape) {
+        let Some(shape) = workload_kind(object, objects) else { continue };
+        match app_from_template(object, shape) {
             Ok(app) => apps.push(app),
             Err(why) => {
                 let text = format!("skipped {} `{}`: {why}", object.word, object.name);
@@ -32,10 +32,10 @@ pub(in crate::import) fn workloads<'a>(
     let orphans = adopt_pods(objects, &mut apps);
     apps.extend(orphans);
     apps.cold_sort_by_key(|app| (app.object.namespace, app.object.name));
-    let mut names = Names::default();
+    let mut names = UniqueNames::default();
     for app in &mut apps {
         let long = format!("{}-{}", app.object.namespace, app.object.name);
-        app.name = names.give(&[app.object.name, &long]);
+        app.name = names.allocate(&[app.object.name, &long]);
         app.table = Table::new(format!("[app.{}]", app.name));
         let full = format!("{} {}/{}", app.object.word, app.object.namespace, app.object.name);
         app.table.object = Some(full);
@@ -45,69 +45,69 @@ pub(in crate::import) fn workloads<'a>(
 
 /// Returns the controller kind to simulate for an object. `None` if it runs no pods, or if its owner is imported
 /// instead.
-fn made(object: &Object<'_>, objects: &[Object<'_>]) -> Option<Shape> {
+fn workload_kind(object: &Object<'_>, objects: &[Object<'_>]) -> Option<WorkloadKind> {
     match object.kind {
-        Kind::Deployment => Some(Shape::Deployment),
-        Kind::ReplicaSet if object.owner().is_none() => Some(Shape::Deployment),
-        Kind::StatefulSet => Some(Shape::StatefulSet),
-        Kind::DaemonSet => Some(Shape::DaemonSet),
+        Kind::Deployment => Some(WorkloadKind::Deployment),
+        Kind::ReplicaSet if object.owner().is_none() => Some(WorkloadKind::Deployment),
+        Kind::StatefulSet => Some(WorkloadKind::StatefulSet),
+        Kind::DaemonSet => Some(WorkloadKind::DaemonSet),
         // An inactive Job is assumed to finish before the upgrade, unless it is a manifest with a PodDisruptionBudget.
-        Kind::Job if object.at.count_at("status.active").is_some_and(|active| active > 0) => Some(Shape::Job),
-        Kind::Job if object.at.get("metadata.uid").is_none() && is_protected(object, objects) => Some(Shape::Job),
+        Kind::Job if object.at.u64_at("status.active").is_some_and(|active| active > 0) => Some(WorkloadKind::Job),
+        Kind::Job if object.at.get("metadata.uid").is_none() && has_pdb(object, objects) => Some(WorkloadKind::Job),
         _ => None,
     }
 }
 
 /// Whether a PodDisruptionBudget selects a workload's pods by their labels.
-fn is_protected(workload: &Object<'_>, objects: &[Object<'_>]) -> bool {
-    let labels = labels(workload.at, "spec.template.metadata.labels");
+fn has_pdb(workload: &Object<'_>, objects: &[Object<'_>]) -> bool {
+    let labels = labels_at(workload.at, "spec.template.metadata.labels");
     let budgets = objects.iter().filter(|object| object.kind == Kind::Budget && object.namespace == workload.namespace);
-    let mut selectors = budgets.filter_map(|budget| budget.at.get("spec.selector")).map(Selector::of);
+    let mut selectors = budgets.filter_map(|budget| budget.at.get("spec.selector")).map(Selector::from_label_selector);
     selectors.any(|selector| !selector.is_empty() && selector.fits(&labels))
 }
 
-fn templated<'a>(object: &Object<'a>, shape: Shape) -> Result<App<'a>, &'static str> {
+fn app_from_template<'a>(object: &Object<'a>, shape: WorkloadKind) -> Result<App<'a>, &'static str> {
     let template = object.at.get("spec.template");
     let pod = template
-        .and_then(|template| template.key("spec"))
+        .and_then(|template| template.field("spec"))
         .ok_or("it has no pod template and may be a Kustomize patch")?;
-    if is_patch(object) {
+    if template_lacks_containers(object) {
         return Err("its pod template has no containers, so it may be a Kustomize patch");
     }
-    let labels = template.map(|template| labels(template, "metadata.labels")).unwrap_or_default();
+    let labels = template.map(|template| labels_at(template, "metadata.labels")).unwrap_or_default();
     Ok(App {
         name: String::new(),
         object: *object,
         shape,
         pod,
         labels,
-        replicas: replicas(object, shape),
+        replicas: declared_replicas(object, shape),
         budget: None,
         pods: Vec::new(),
         table: Table::default(),
     })
 }
 
-fn replicas(object: &Object<'_>, shape: Shape) -> Known<u32> {
-    let path = if shape == Shape::Job { "spec.parallelism" } else { "spec.replicas" };
+fn declared_replicas(object: &Object<'_>, shape: WorkloadKind) -> Sourced<u32> {
+    let path = if shape == WorkloadKind::Job { "spec.parallelism" } else { "spec.replicas" };
     let Some(given) = object.at.get(path) else {
-        return Known::taken(1, object.at.get("spec").unwrap_or(object.at).spot());
+        return Sourced::from_input(1, object.at.get("spec").unwrap_or(object.at).location());
     };
-    let Some(count) = given.whole().and_then(|count| u32::try_from(count).ok()) else {
-        return Known::guessed(1, format!("`{path}` is not a number; it may be an unsubstituted variable"));
+    let Some(count) = given.as_int().and_then(|count| u32::try_from(count).ok()) else {
+        return Sourced::assumed(1, format!("`{path}` is not a number; it may be an unsubstituted variable"));
     };
-    Known::taken(count, given.spot())
+    Sourced::from_input(count, given.location())
 }
 
 /// The selector of a workload. Before apps/v1 it could be a plain map of labels, or default to the template's.
-fn selector(app: &App<'_>) -> Selector {
+fn workload_selector(app: &App<'_>) -> Selector {
     let given = app.object.at.get("spec.selector").filter(|at| at.entries().next().is_some());
     match given {
-        Some(at) if at.key("matchLabels").is_none() && at.key("matchExpressions").is_none() => {
-            Selector::plain(Some(at))
+        Some(at) if at.field("matchLabels").is_none() && at.field("matchExpressions").is_none() => {
+            Selector::from_label_map(Some(at))
         }
-        Some(at) => Selector::of(at),
-        None => Selector::plain(app.object.at.get("spec.template.metadata.labels")),
+        Some(at) => Selector::from_label_selector(at),
+        None => Selector::from_label_map(app.object.at.get("spec.template.metadata.labels")),
     }
 }
 
@@ -117,11 +117,11 @@ fn adopt_pods<'a>(objects: &[Object<'a>], apps: &mut [App<'a>]) -> Vec<App<'a>> 
     let mut selectors: BTreeMap<&str, Vec<(usize, Selector)>> = BTreeMap::new();
     let mut by_name: BTreeMap<(&str, &str, &str), usize> = BTreeMap::new();
     for (index, app) in apps.iter().enumerate() {
-        selectors.entry(app.object.namespace).or_default().push((index, selector(app)));
+        selectors.entry(app.object.namespace).or_default().push((index, workload_selector(app)));
         by_name.insert((app.object.namespace, app.object.word, app.object.name), index);
     }
     let mut groups: BTreeMap<(&str, &str, &str), Vec<&Object<'a>>> = BTreeMap::new();
-    for pod in objects.iter().filter(|object| object.kind == Kind::Pod && !is_static(object)) {
+    for pod in objects.iter().filter(|object| object.kind == Kind::Pod && !is_static_pod(object)) {
         if has_ended(pod) || is_helm_hook(pod) {
             continue;
         }
@@ -140,7 +140,7 @@ fn adopt_pods<'a>(objects: &[Object<'a>], apps: &mut [App<'a>]) -> Vec<App<'a>> 
             None => groups.entry((pod.namespace, kind, name)).or_default().push(pod),
         }
     }
-    groups.into_iter().filter_map(|((_, kind, name), pods)| orphan(kind, name, &pods)).collect()
+    groups.into_iter().filter_map(|((_, kind, name), pods)| app_from_pods(kind, name, &pods)).collect()
 }
 
 /// Whether a pod has finished or is terminating.
@@ -155,15 +155,15 @@ fn is_helm_hook(pod: &Object<'_>) -> bool {
     pod.annotation("helm.sh/hook").is_some() && pod.at.get("status.phase").is_none()
 }
 
-fn orphan<'a>(kind: &'a str, name: &'a str, pods: &[&Object<'a>]) -> Option<App<'a>> {
+fn app_from_pods<'a>(kind: &'a str, name: &'a str, pods: &[&Object<'a>]) -> Option<App<'a>> {
     let first = **pods.first()?;
     let shape = match kind {
-        "" => Shape::Pod,
-        "ReplicaSet" | "ReplicationController" => Shape::Deployment,
-        "DaemonSet" => Shape::DaemonSet,
-        "Job" => Shape::Job,
+        "" => WorkloadKind::Pod,
+        "ReplicaSet" | "ReplicationController" => WorkloadKind::Deployment,
+        "DaemonSet" => WorkloadKind::DaemonSet,
+        "Job" => WorkloadKind::Job,
         // An operator's pods usually have stable names.
-        _ => Shape::StatefulSet,
+        _ => WorkloadKind::StatefulSet,
     };
     // A ReplicaSet has its Deployment's name and a hash.
     let name = match kind {
@@ -173,8 +173,8 @@ fn orphan<'a>(kind: &'a str, name: &'a str, pods: &[&Object<'a>]) -> Option<App<
     let count = pods.len() as u32;
     let word = if kind.is_empty() { "Pod" } else { kind };
     let object = Object { name, word, ..first };
-    let pod = first.at.key("spec")?;
-    let replicas = Known::taken(count, first.at.spot());
+    let pod = first.at.field("spec")?;
+    let replicas = Sourced::from_input(count, first.at.location());
     Some(App {
         name: String::new(),
         object,

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use super::{Facts, suggestion};
+use super::{Facts, did_you_mean};
 use crate::config::escaped;
-use crate::import::gaps::Reported;
+use crate::import::gaps::ReportedGap;
 use crate::import::message::Message;
-use crate::import::sheet::{Table, quoted};
+use crate::import::tables::{Table, toml_string};
 
 /// The id prefixes of the findings that can be accepted.
 const FINDING_KINDS: [&str; 3] = ["blocks", "outage", "errors"];
@@ -16,10 +16,10 @@ impl Facts {
     ///
     /// Returns a warning for each id that matches nothing. Unlike with `--accept`, that is not an error: fixing an
     /// accepted problem must not fail the next run.
-    pub(in crate::import) fn accept_row(
+    pub(in crate::import) fn add_accept_row(
         &self,
         head: &mut Table,
-        gaps: &[Reported],
+        gaps: &[ReportedGap],
         workloads: &[String],
     ) -> Vec<Message> {
         let Some(first) = self.accepted.first() else { return Vec::new() };
@@ -28,7 +28,7 @@ impl Facts {
         let (mut lines, mut warnings) = (String::new(), Vec::new());
         for entry in &self.accepted {
             if known.contains(&entry.id) {
-                lines += &format!("  {},  # {}\n", quoted(&entry.id), escaped(&entry.reason));
+                lines += &format!("  {},  # {}\n", toml_string(&entry.id), escaped(&entry.reason));
                 continue;
             }
             // Suggest a finding's id only for an entry of the same kind, not for the id of unsimulated input that has
@@ -36,7 +36,7 @@ impl Facts {
             let kind = entry.id.split(':').next();
             let is_finding = |id: &str| FINDING_KINDS.iter().any(|kind| id.split(':').next() == Some(kind));
             let similar = known.iter().map(String::as_str).filter(|id| id.split(':').next() == kind || !is_finding(id));
-            let help = suggestion(&entry.id, similar).unwrap_or_else(|| {
+            let help = did_you_mean(&entry.id, similar).unwrap_or_else(|| {
                 format!(
                     "remove the entry, or use the id of a gap or of a finding (KIND:NAMESPACE/NAME, where KIND is one \
                      of {})",
@@ -44,10 +44,10 @@ impl Facts {
                 )
             });
             let text = format!("\"{}\" matches no gap or workload of the input, so it accepts nothing", entry.id);
-            warnings.push(self.unused(entry.spot, text, help));
+            warnings.push(self.unused_fact_warning(entry.spot, text, help));
         }
         if !lines.is_empty() {
-            head.taken("accept", format!("[\n{lines}]"), first.spot);
+            head.add_from_input("accept", format!("[\n{lines}]"), first.spot);
         }
         warnings
     }

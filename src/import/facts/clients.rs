@@ -1,41 +1,41 @@
 //! Applies the facts file's entries about a workload's clients: request rates and connection handling.
 
-use super::workloads::{Entry, Matched, full_name};
+use super::workloads::{MatchedFacts, MatchedWorkload, full_name};
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Sources, ValueKind, parse};
-use crate::import::apps::{App, entries, live};
+use crate::import::apps::{App, clients, live};
 use crate::import::message::Message;
-use crate::import::naming::Names;
-use crate::import::sheet::{Origin, Row, quoted};
+use crate::import::naming::UniqueNames;
+use crate::import::tables::{Origin, Row, toml_string};
 
 const TRAFFIC: &str = "traffic.";
 /// The `from` value of clients that run inside the cluster but not in an imported workload.
 const CLIENT_POOL: &str = "pool:clients";
 
 /// A group of simulated clients, with one TOML line per key so that each value records its own source.
-struct Group {
+struct ClientGroup {
     name: String,
     rows: Vec<Row>,
 }
 
-impl Group {
+impl ClientGroup {
     /// Creates a client group that only the facts file mentions.
-    fn new(name: String, from: &str, origin: Origin) -> Group {
-        let mut group = Group { name, rows: Vec::new() };
-        group.set("from", quoted(from), origin);
-        group.set("rps", entries::RPS.to_string(), Origin::guess("the facts file gives no request rate"));
+    fn new(name: String, from: &str, origin: Origin) -> ClientGroup {
+        let mut group = ClientGroup { name, rows: Vec::new() };
+        group.set("from", toml_string(from), origin);
+        group.set("rps", clients::RPS.to_string(), Origin::assumed("the facts file gives no request rate"));
         group
     }
 
     /// Splits the scenario line `traffic.NAME = { ... }` into one line per key.
-    fn of(row: &Row) -> Option<Group> {
+    fn of(row: &Row) -> Option<ClientGroup> {
         let name = row.key.strip_prefix(TRAFFIC)?.to_owned();
         let mut sources = Sources::new();
         let id = sources.add("row", &format!("row = {}", row.value));
         let ValueKind::Table(table) = parse(&sources, id, &Diagnostics::new()).entries.pop()?.1.kind else {
             return None;
         };
-        let mut group = Group { name, rows: Vec::new() };
+        let mut group = ClientGroup { name, rows: Vec::new() };
         table.entries.iter().for_each(|(key, value)| group.set(&key.name, printed_value(value), row.origin.clone()));
         Some(group)
     }
@@ -49,7 +49,7 @@ impl Group {
         self.rows.push(Row { key: key.to_owned(), value, origin });
     }
 
-    fn state(&mut self, fact: &Row) {
+    fn apply_fact(&mut self, fact: &Row) {
         self.set(&fact.key, fact.value.clone(), fact.origin.clone());
     }
 
@@ -61,37 +61,38 @@ impl Group {
     /// Fills in connection defaults, and returns the `traffic.NAME.KEY` lines for the workload's table.
     fn into_rows(mut self) -> impl Iterator<Item = Row> {
         match self.get("connections").cloned() {
-            None => self.set("connections", quoted("new"), Origin::guess("the facts file gives no client type")),
-            Some(row) if row.value == quoted("new") => {}
+            None => self.set("connections", toml_string("new"), Origin::assumed("the facts file gives no client type")),
+            Some(row) if row.value == toml_string("new") => {}
             Some(row) => {
-                self.set("connections", quoted("kept-alive"), row.origin);
-                self.set("pool", quoted("last-used"), Origin::guess("the connection pool of most HTTP clients"));
+                self.set("connections", toml_string("kept-alive"), row.origin);
+                self.set("pool", toml_string("last-used"), Origin::assumed("the connection pool of most HTTP clients"));
                 if self.get("idempotent").is_none() {
                     self.set(
                         "idempotent",
                         false.to_string(),
-                        Origin::guess("some requests, such as POST, are not resent"),
+                        Origin::assumed("some requests, such as POST, are not resent"),
                     );
                 }
             }
         }
-        let Group { name, rows } = self;
+        let ClientGroup { name, rows } = self;
         rows.into_iter().map(move |row| Row { key: format!("{TRAFFIC}{name}.{}", row.key), ..row })
     }
 }
 
-impl Matched<'_> {
+impl MatchedFacts<'_> {
     /// Changes, adds and removes client groups as the facts file says. Returns whether any group runs in the `clients`
     /// node pool.
-    pub(in crate::import) fn client_rows(&self, apps: &mut [App<'_>], messages: &mut Vec<Message>) -> bool {
+    pub(in crate::import) fn apply_client_facts(&self, apps: &mut [App<'_>], messages: &mut Vec<Message>) -> bool {
         let mut needs_pool = false;
         for (index, entry) in &self.entries {
             if entry.own.clients.is_empty() && entry.callers.is_empty() {
                 continue;
             }
-            let groups = groups(&apps[*index], entry, apps);
+            let groups = client_groups(&apps[*index], entry, apps);
             let mut involved = entry.callers.keys().chain([index]).map(|index| &apps[*index]);
-            let mut warn = |text: String, help| messages.push(self.facts.unused(entry.own.name.spot, text, help));
+            let mut warn =
+                |text: String, help| messages.push(self.facts.unused_fact_warning(entry.own.name.spot, text, help));
             if let Some(app) = involved.find(|app| !live::has_ready_pod(app)) {
                 let text = format!("{} has no Ready pod before the upgrade, so it has no requests", full_name(app));
                 warn(text, "the facts about its requests apply again once it runs");
@@ -104,9 +105,9 @@ impl Matched<'_> {
                 continue;
             }
             app.table.rows.retain(|row| !row.key.starts_with(TRAFFIC));
-            let sends = |group: &Group| group.get("rps").is_some_and(|row| row.value.parse() != Ok(0.0));
+            let sends = |group: &ClientGroup| group.get("rps").is_some_and(|row| row.value.parse() != Ok(0.0));
             for group in groups.into_iter().filter(sends) {
-                needs_pool |= group.get("from").is_some_and(|row| row.value == quoted(CLIENT_POOL));
+                needs_pool |= group.get("from").is_some_and(|row| row.value == toml_string(CLIENT_POOL));
                 app.table.rows.extend(group.into_rows());
                 app.table.hint = None;
             }
@@ -116,32 +117,36 @@ impl Matched<'_> {
 }
 
 /// The workload's client groups with the values from the user's facts file applied.
-fn groups(app: &App<'_>, entry: &Entry<'_>, apps: &[App<'_>]) -> Vec<Group> {
-    let mut groups: Vec<Group> = app.table.rows.iter().filter_map(Group::of).collect();
-    let mut names = Names::without(&groups.iter().map(|group| group.name.as_str()).collect::<Vec<_>>());
+fn client_groups(app: &App<'_>, entry: &MatchedWorkload<'_>, apps: &[App<'_>]) -> Vec<ClientGroup> {
+    let mut groups: Vec<ClientGroup> = app.table.rows.iter().filter_map(ClientGroup::of).collect();
+    let mut names = UniqueNames::with_reserved(&groups.iter().map(|group| group.name.as_str()).collect::<Vec<_>>());
     let stated = Origin::Taken(entry.own.name.spot);
     let (rate, behaviour): (Vec<&Row>, Vec<&Row>) = entry.own.clients.iter().partition(|row| row.key == "rps");
     if let Some(rate) = rate.first() {
         if groups.iter().all(|group| group.caller().is_some()) {
-            groups.push(Group::new(names.give(&["users"]), CLIENT_POOL, stated.clone()));
+            groups.push(ClientGroup::new(names.allocate(&["users"]), CLIENT_POOL, stated.clone()));
         }
-        share(rate, groups.iter_mut().filter(|group| group.caller().is_none()).collect());
+        split_rate_evenly(rate, groups.iter_mut().filter(|group| group.caller().is_none()).collect());
     }
     let callers = || entry.callers.iter().map(|(index, rows)| (&apps[*index], *rows));
     for (caller, _) in callers().filter(|(caller, _)| live::has_ready_pod(caller)) {
         if groups.iter().all(|group| group.caller() != Some(&caller.name)) {
-            groups.push(Group::new(names.give(&[&caller.name]), &format!("app:{}", caller.name), stated.clone()));
+            groups.push(ClientGroup::new(
+                names.allocate(&[&caller.name]),
+                &format!("app:{}", caller.name),
+                stated.clone(),
+            ));
         }
     }
     for group in &mut groups {
         let own = callers().find(|(caller, _)| group.caller() == Some(&caller.name)).map_or(&[][..], |(_, rows)| rows);
-        behaviour.iter().copied().chain(own).for_each(|fact| group.state(fact));
+        behaviour.iter().copied().chain(own).for_each(|fact| group.apply_fact(fact));
     }
     groups
 }
 
 /// Divides a rate evenly among groups, such as the clients of a load balancer and of an Ingress.
-fn share(rate: &Row, groups: Vec<&mut Group>) {
+fn split_rate_evenly(rate: &Row, groups: Vec<&mut ClientGroup>) {
     let each = rate.value.parse::<f64>().unwrap_or_default() / groups.len() as f64;
     groups.into_iter().for_each(|group| group.set("rps", each.to_string(), rate.origin.clone()));
 }

@@ -10,13 +10,13 @@ mod workloads;
 
 use std::path::{Path, PathBuf};
 
-pub(super) use workloads::Matched;
+pub(super) use workloads::MatchedFacts;
 
 use super::message::{Message, Unusable, code};
-use super::node::Spot;
 use super::pattern::Pattern;
 use super::read::Files;
-use super::sheet::{Row, Table};
+use super::tables::{Row, Table};
+use super::tree::Location;
 use crate::config::{Diagnostics, Sources, nearest};
 
 /// The name of the facts file that is read automatically if it is in the input.
@@ -29,13 +29,13 @@ pub(super) struct Facts {
     pub(super) file: String,
     workloads: Vec<WorkloadFacts>,
     objective: Vec<Row>,
-    accepted: Vec<Acceptance>,
+    accepted: Vec<AcceptEntry>,
 }
 
 /// A `[workload."NAMESPACE/NAME"]` table of the facts file.
 #[derive(Clone, Debug)]
 struct WorkloadFacts {
-    name: Name,
+    name: WorkloadRef,
     /// User-supplied values for the workload's process, such as `start_up` and `on_sigterm`.
     process: Vec<Row>,
     /// User-supplied values for the workload's clients. `rps` applies only to clients that are not workloads; the other
@@ -47,44 +47,44 @@ struct WorkloadFacts {
 /// A `[workload."NAMESPACE/NAME".callers."NAMESPACE/NAME"]` table of the facts file.
 #[derive(Clone, Debug)]
 struct CallerFacts {
-    name: Name,
+    name: WorkloadRef,
     rows: Vec<Row>,
 }
 
 /// A reference to a workload: `NAMESPACE/NAME` or `KIND NAMESPACE/NAME`.
 #[derive(Clone, Debug)]
-struct Name {
+struct WorkloadRef {
     text: String,
-    spot: Spot,
+    spot: Location,
 }
 
 /// An entry of the facts file's `[accept]` table: the id of an accepted finding or piece of unsimulated input, and the
 /// reason.
 #[derive(Clone, Debug)]
-struct Acceptance {
+struct AcceptEntry {
     id: String,
     reason: String,
-    spot: Spot,
+    spot: Location,
 }
 
 impl Facts {
     /// Returns the `[objective]` table, if the facts file has one.
-    pub(super) fn objective(&self) -> Option<Table> {
+    pub(super) fn objective_table(&self) -> Option<Table> {
         (!self.objective.is_empty()).then(|| Table { rows: self.objective.clone(), ..Table::new("[objective]") })
     }
 
-    fn place(&self, spot: Spot) -> String {
+    fn format_location(&self, spot: Location) -> String {
         format!("{}:{}", self.file, spot.line)
     }
 
     /// The warning for an entry of the facts file that has no effect.
-    fn unused(&self, spot: Spot, text: String, help: impl Into<String>) -> Message {
-        Message::warning(code::UNUSED_FACT, self.place(spot), text).help(help)
+    fn unused_fact_warning(&self, spot: Location, text: String, help: impl Into<String>) -> Message {
+        Message::warning(code::UNUSED_FACT, self.format_location(spot), text).with_help(help)
     }
 }
 
 /// Returns a "did you mean" hint from `known`: the same name in another namespace, or else a similar name.
-fn suggestion<'k>(name: &str, mut known: impl Iterator<Item = &'k str> + Clone) -> Option<String> {
+fn did_you_mean<'k>(name: &str, mut known: impl Iterator<Item = &'k str> + Clone) -> Option<String> {
     let same_name = |known: &&str| known.rsplit('/').next() == name.rsplit('/').next();
     let meant = nearest(name, known.clone()).filter(same_name).or_else(|| known.clone().find(same_name));
     let meant = meant.or_else(|| nearest(name, &mut known))?;
@@ -97,7 +97,7 @@ pub(super) fn is_facts_file(path: &Path) -> bool {
 }
 
 /// The default facts file among `paths` or directly in one of their directories.
-pub(super) fn discover(paths: &[PathBuf], exclude: &[Pattern]) -> Result<Option<PathBuf>, Unusable> {
+pub(super) fn find_facts_file(paths: &[PathBuf], exclude: &[Pattern]) -> Result<Option<PathBuf>, Unusable> {
     let candidate = |path: &PathBuf| match path.is_dir() {
         true => Some(path.join(FACTS_FILE)).filter(|file| file.symlink_metadata().is_ok()),
         false => is_facts_file(path).then(|| path.clone()),
@@ -110,7 +110,7 @@ pub(super) fn discover(paths: &[PathBuf], exclude: &[Pattern]) -> Result<Option<
         Some(second) => {
             let text = format!("the input has a second facts file, besides {}", first.display());
             let error = Message::error(code::OPTION, second.display().to_string(), text);
-            Err(Unusable { messages: vec![error.help("merge the files, or choose one with --facts FILE")] })
+            Err(Unusable { messages: vec![error.with_help("merge the files, or choose one with --facts FILE")] })
         }
     }
 }
@@ -124,18 +124,18 @@ impl Files {
     pub fn with_facts(mut self, name: &str, text: &str) -> Result<Files, Unusable> {
         let (mut sources, problems) = (Sources::new(), Diagnostics::new());
         let id = sources.add(name, text);
-        self.facts = parse::facts(&sources, Some(id), &problems, self.names.len() as u32)?;
+        self.facts = parse::parse_facts(&sources, Some(id), &problems, self.names.len() as u32)?;
         self.names.push(name.to_owned());
         Ok(self)
     }
 }
 
 /// Adds the facts file at `path` to `files`, and reports its errors together with those of the manifests.
-pub(super) fn read(files: Result<Files, Unusable>, path: &Path) -> Result<Files, Unusable> {
+pub(super) fn read_facts_file(files: Result<Files, Unusable>, path: &Path) -> Result<Files, Unusable> {
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let id = sources.read(path, &problems);
     let index = files.as_ref().map_or(0, |files| files.names.len() as u32);
-    match (files, parse::facts(&sources, id, &problems, index)) {
+    match (files, parse::parse_facts(&sources, id, &problems, index)) {
         (Ok(mut files), Ok(facts)) => {
             files.names.push(facts.file.clone());
             files.facts = facts;

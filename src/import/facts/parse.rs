@@ -1,24 +1,24 @@
 //! Parses a facts file, and reports all its errors at once.
 
-use super::{Acceptance, CallerFacts, Facts, Name, WorkloadFacts};
+use super::{AcceptEntry, CallerFacts, Facts, WorkloadFacts, WorkloadRef};
 use crate::base::Span;
 use crate::config::printed::printed_value;
 use crate::config::quantity::LONGEST;
 use crate::config::{Diagnostics, Item, Key, Place, Problem, Reader, Record, SourceId, Sources, code, parse, records};
 use crate::import::message::{Message, Unusable};
-use crate::import::node::Spot;
-use crate::import::sheet::{Origin, Row};
+use crate::import::tables::{Origin, Row};
+use crate::import::tree::Location;
 use crate::observe::laws;
-use crate::world::spec::Role;
+use crate::world::spec::WorkloadRole;
 
 /// The version of the file format.
-const SCHEMA: u32 = 1;
+const SCHEMA_VERSION: u32 = 1;
 /// The value that removes a limit from the objective.
-const ANY: &str = "any";
+const NO_LIMIT: &str = "any";
 
 /// The values that a key of the facts file accepts: a subset of what the same key accepts in a scenario.
 #[derive(Clone, Copy, Debug)]
-enum Type {
+enum ValueType {
     Choice(&'static [&'static str]),
     Role,
     Flag,
@@ -31,67 +31,67 @@ enum Type {
     },
     Distribution,
     Invariants,
-    /// A value of the inner type, or [`ANY`] for no limit.
-    Limit(&'static Type),
+    /// A value of the inner type, or [`NO_LIMIT`] for no limit.
+    Limit(&'static ValueType),
 }
 
-const DURATION: Type = Type::Duration { min: Span::ZERO };
-const PERIOD: Type = Type::Duration { min: Span::millis(1) };
-const COUNT_LIMIT: Type = Type::Limit(&Type::Count { max: i64::MAX as u64 });
+const DURATION: ValueType = ValueType::Duration { min: Span::ZERO };
+const POSITIVE_DURATION: ValueType = ValueType::Duration { min: Span::millis(1) };
+const COUNT_LIMIT: ValueType = ValueType::Limit(&ValueType::Count { max: i64::MAX as u64 });
 
-const PROCESS: &[(&str, Type)] = &[
-    ("role", Type::Role),
-    ("start_up", Type::Distribution),
-    ("on_sigterm", Type::Choice(&["exit", "close-idle", "drain", "ignore"])),
+const PROCESS_KEYS: &[(&str, ValueType)] = &[
+    ("role", ValueType::Role),
+    ("start_up", ValueType::Distribution),
+    ("on_sigterm", ValueType::Choice(&["exit", "close-idle", "drain", "ignore"])),
     ("pre_stop", DURATION),
-    ("latency", Type::Distribution),
-    ("image_pull", Type::Distribution),
+    ("latency", ValueType::Distribution),
+    ("image_pull", ValueType::Distribution),
     ("max_exposed", DURATION),
 ];
-const CLIENTS: &[(&str, Type)] = &[
-    ("rps", Type::Rate),
-    ("connections", Type::Choice(&["new", "keep-alive", "kept-alive"])),
-    ("idempotent", Type::Flag),
-    ("retries", Type::Count { max: 100 }),
-    ("timeout", PERIOD),
+const CLIENT_KEYS: &[(&str, ValueType)] = &[
+    ("rps", ValueType::Rate),
+    ("connections", ValueType::Choice(&["new", "keep-alive", "kept-alive"])),
+    ("idempotent", ValueType::Flag),
+    ("retries", ValueType::Count { max: 100 }),
+    ("timeout", POSITIVE_DURATION),
 ];
-const OBJECTIVE: &[(&str, Type)] = &[
-    ("completion", Type::Choice(&["must-complete", "may-stop-safely"])),
+const OBJECTIVE_KEYS: &[(&str, ValueType)] = &[
+    ("completion", ValueType::Choice(&["must-complete", "may-stop-safely"])),
     ("max_lost", COUNT_LIMIT),
-    ("max_exposed", Type::Limit(&DURATION)),
+    ("max_exposed", ValueType::Limit(&DURATION)),
     ("quorum_breaks", COUNT_LIMIT),
-    ("max_api_gap", Type::Limit(&DURATION)),
-    ("max_api_degraded", Type::Limit(&DURATION)),
-    ("laws", Type::Invariants),
+    ("max_api_gap", ValueType::Limit(&DURATION)),
+    ("max_api_degraded", ValueType::Limit(&DURATION)),
+    ("laws", ValueType::Invariants),
 ];
 /// The keys of `[objective]` that `[objective.faults.N]` does not have.
-const OBJECTIVE_WITHOUT_FAULTS: &[(&str, Type)] = &[("max_duration", Type::Limit(&PERIOD))];
+const TOP_LEVEL_OBJECTIVE_KEYS: &[(&str, ValueType)] = &[("max_duration", ValueType::Limit(&POSITIVE_DURATION))];
 
-impl Type {
+impl ValueType {
     /// Reports a value that does not have this type.
     fn check(self, item: &Item<'_>) {
         let choice = |item: &Item<'_>, names: &mut dyn Iterator<Item = &'static str>| {
             item.choice(&names.map(|name| (name, ())).collect::<Vec<_>>());
         };
         match self {
-            Type::Choice(names) => choice(item, &mut names.iter().copied()),
-            Type::Role => _ = item.choice(&Role::choices()),
-            Type::Flag => _ = item.bool(),
-            Type::Rate => _ = item.rate(),
-            Type::Count { max } => _ = item.u64(0..=max),
-            Type::Duration { min } => _ = item.span_within(min..=LONGEST),
-            Type::Distribution => _ = item.dist(),
-            Type::Invariants => {
+            ValueType::Choice(names) => choice(item, &mut names.iter().copied()),
+            ValueType::Role => _ = item.choice(&WorkloadRole::choices()),
+            ValueType::Flag => _ = item.bool(),
+            ValueType::Rate => _ = item.rate(),
+            ValueType::Count { max } => _ = item.u64(0..=max),
+            ValueType::Duration { min } => _ = item.span_within(min..=LONGEST),
+            ValueType::Distribution => _ = item.dist(),
+            ValueType::Invariants => {
                 item.items().iter().for_each(|name| choice(name, &mut laws::CATALOG.iter().map(laws::Law::name)));
             }
-            Type::Limit(_) if item.is_string() && item.string() == Some(ANY) => {}
-            Type::Limit(inner) => inner.check(item),
+            ValueType::Limit(_) if item.is_string() && item.string() == Some(NO_LIMIT) => {}
+            ValueType::Limit(inner) => inner.check(item),
         }
     }
 }
 
 /// Parses the source `id`, which is `None` if it could not be read. `file` is its index among the input's files.
-pub(super) fn facts(
+pub(super) fn parse_facts(
     sources: &Sources,
     id: Option<SourceId>,
     problems: &Diagnostics,
@@ -100,61 +100,61 @@ pub(super) fn facts(
     let facts = id.map(|id| {
         let line_ends = sources.text(id).match_indices('\n').map(|(at, _)| at).collect();
         let root = parse(sources, id, problems);
-        let facts = Parser { file, line_ends, problems }.root(Reader::new(&root, problems));
+        let facts = FactsParser { file, line_ends, problems }.parse_root(Reader::new(&root, problems));
         Facts { file: sources.get(id).map(|source| source.name.clone()).unwrap_or_default(), ..facts }
     });
-    let refused = || Unusable { messages: records(sources, problems).into_iter().map(message).collect() };
+    let refused = || Unusable { messages: records(sources, problems).into_iter().map(diagnostic_to_message).collect() };
     facts.filter(|_| !problems.has_errors()).ok_or_else(refused)
 }
 
-fn message(record: Record) -> Message {
+fn diagnostic_to_message(record: Record) -> Message {
     let line = record.line.map(|line| format!(":{line}")).unwrap_or_default();
     let place = record.file.unwrap_or_default() + &line;
     Message { help: record.help, ..Message::error(record.code, place, record.message) }
 }
 
-struct Parser<'p> {
+struct FactsParser<'p> {
     file: u32,
     /// The byte offset of each line break.
     line_ends: Vec<usize>,
     problems: &'p Diagnostics,
 }
 
-impl Parser<'_> {
-    fn spot(&self, place: Place) -> Spot {
+impl FactsParser<'_> {
+    fn location(&self, place: Place) -> Location {
         let offset = if let Place::At(_, span) = place { span.start } else { 0 };
-        Spot { file: self.file, line: self.line_ends.partition_point(|end| *end < offset) as u32 + 1 }
+        Location { file: self.file, line: self.line_ends.partition_point(|end| *end < offset) as u32 + 1 }
     }
 
-    fn error(&self, place: Place, text: String, help: &str) {
+    fn report_error(&self, place: Place, text: String, help: &str) {
         self.problems.report(Problem::error(code::VALUE, text, place).help(help));
     }
 
-    fn root(&self, mut reader: Reader<'_>) -> Facts {
-        let _ = reader.optional("schema").u32(SCHEMA..=SCHEMA);
+    fn parse_root(&self, mut reader: Reader<'_>) -> Facts {
+        let _ = reader.optional("schema").u32(SCHEMA_VERSION..=SCHEMA_VERSION);
         let (workloads, accept) = (reader.optional("workload").entries(), reader.optional("accept").entries());
-        let objective = reader.optional("objective").table().map(|reader| self.objective(reader));
+        let objective = reader.optional("objective").table().map(|reader| self.parse_objective(reader));
         reader.finish();
         Facts {
             file: String::new(),
-            workloads: workloads.iter().filter_map(|(key, item)| self.workload(key, item)).collect(),
+            workloads: workloads.iter().filter_map(|(key, item)| self.parse_workload(key, item)).collect(),
             objective: objective.unwrap_or_default(),
-            accepted: accept.iter().filter_map(|(key, item)| self.acceptance(key, item)).collect(),
+            accepted: accept.iter().filter_map(|(key, item)| self.parse_accept_entry(key, item)).collect(),
         }
     }
 
     /// Validates each of `keys` that the table has, and returns it as a scenario `key = value` line.
-    fn rows(&self, reader: &mut Reader<'_>, keys: &[(&'static str, Type)]) -> Vec<Row> {
-        let row = |(key, kind): &(&'static str, Type)| {
+    fn parse_rows(&self, reader: &mut Reader<'_>, keys: &[(&'static str, ValueType)]) -> Vec<Row> {
+        let row = |(key, kind): &(&'static str, ValueType)| {
             let item = reader.optional(key);
             kind.check(&item);
-            let origin = Origin::Taken(self.spot(item.place()));
+            let origin = Origin::Taken(self.location(item.place()));
             Some(Row { key: (*key).to_owned(), value: printed_value(item.value()?), origin })
         };
         keys.iter().filter_map(row).collect()
     }
 
-    fn name(&self, key: &Key) -> Option<Name> {
+    fn parse_workload_ref(&self, key: &Key) -> Option<WorkloadRef> {
         let is_valid = key
             .name
             .split_once('/')
@@ -162,20 +162,20 @@ impl Parser<'_> {
         if !is_valid {
             let help = "write \"NAMESPACE/NAME\" or \"KIND NAMESPACE/NAME\" in quotes, as in \
                         [workload.\"shop/web\"]; a manifest without a namespace is in `default`";
-            self.error(key.place, format!("`{}` does not name a workload", key.name), help);
+            self.report_error(key.place, format!("`{}` does not name a workload", key.name), help);
         }
-        is_valid.then(|| Name { text: key.name.clone(), spot: self.spot(key.place) })
+        is_valid.then(|| WorkloadRef { text: key.name.clone(), spot: self.location(key.place) })
     }
 
-    fn workload(&self, key: &Key, item: &Item<'_>) -> Option<WorkloadFacts> {
-        let name = self.name(key)?;
+    fn parse_workload(&self, key: &Key, item: &Item<'_>) -> Option<WorkloadFacts> {
+        let name = self.parse_workload_ref(key)?;
         let mut reader = item.table()?;
-        let process = self.rows(&mut reader, PROCESS);
-        let clients = self.clients(&mut reader, &[]);
+        let process = self.parse_rows(&mut reader, PROCESS_KEYS);
+        let clients = self.parse_client_rows(&mut reader, &[]);
         let caller = |(key, item): &(&Key, Item<'_>)| {
-            let name = self.name(key)?;
+            let name = self.parse_workload_ref(key)?;
             let mut reader = item.table()?;
-            let rows = self.clients(&mut reader, &clients);
+            let rows = self.parse_client_rows(&mut reader, &clients);
             reader.finish();
             Some(CallerFacts { name, rows })
         };
@@ -185,12 +185,12 @@ impl Parser<'_> {
     }
 
     /// Reads the client keys of a workload or caller table. `inherited` are the keys and values of the enclosing table.
-    fn clients(&self, reader: &mut Reader<'_>, inherited: &[Row]) -> Vec<Row> {
-        let rows = self.rows(reader, CLIENTS);
+    fn parse_client_rows(&self, reader: &mut Reader<'_>, inherited: &[Row]) -> Vec<Row> {
+        let rows = self.parse_rows(reader, CLIENT_KEYS);
         let has = |rows: &[Row], key: &str| rows.iter().any(|row| row.key == key);
         if has(&rows, "idempotent") && !has(&rows, "connections") && !has(inherited, "connections") {
             let text = "`idempotent` needs `connections`, because it concerns keep-alive connections".to_owned();
-            self.error(
+            self.report_error(
                 reader.place_of("idempotent"),
                 text,
                 "add connections = \"keep-alive\" or connections = \"new\"",
@@ -199,15 +199,15 @@ impl Parser<'_> {
         rows
     }
 
-    fn objective(&self, mut reader: Reader<'_>) -> Vec<Row> {
-        let mut rows = self.rows(&mut reader, OBJECTIVE);
-        rows.extend(self.rows(&mut reader, OBJECTIVE_WITHOUT_FAULTS));
+    fn parse_objective(&self, mut reader: Reader<'_>) -> Vec<Row> {
+        let mut rows = self.parse_rows(&mut reader, OBJECTIVE_KEYS);
+        rows.extend(self.parse_rows(&mut reader, TOP_LEVEL_OBJECTIVE_KEYS));
         for (key, item) in reader.optional("faults").entries() {
             if !matches!(key.name.as_bytes(), [b'1'..=b'9']) {
                 let help = "use a number from 1 to 9, as in [objective.faults.1]";
-                self.error(key.place, format!("`{}` is not a number of faults", key.name), help);
+                self.report_error(key.place, format!("`{}` is not a number of faults", key.name), help);
             } else if let Some(mut reader) = item.table() {
-                let own = self.rows(&mut reader, OBJECTIVE).into_iter();
+                let own = self.parse_rows(&mut reader, OBJECTIVE_KEYS).into_iter();
                 rows.extend(own.map(|row| Row { key: format!("faults.{}.{}", key.name, row.key), ..row }));
                 reader.finish();
             }
@@ -216,12 +216,12 @@ impl Parser<'_> {
         rows
     }
 
-    fn acceptance(&self, key: &Key, item: &Item<'_>) -> Option<Acceptance> {
+    fn parse_accept_entry(&self, key: &Key, item: &Item<'_>) -> Option<AcceptEntry> {
         let reason = item.is_string().then(|| item.string()).flatten().map(str::trim).filter(|text| !text.is_empty());
         if reason.is_none() {
             let help = "write \"ID\" = \"REASON\", with both in quotes";
-            self.error(key.place, format!("accepting `{}` needs a reason", key.name), help);
+            self.report_error(key.place, format!("accepting `{}` needs a reason", key.name), help);
         }
-        Some(Acceptance { id: key.name.clone(), reason: reason?.to_owned(), spot: self.spot(key.place) })
+        Some(AcceptEntry { id: key.name.clone(), reason: reason?.to_owned(), spot: self.location(key.place) })
     }
 }

@@ -2,38 +2,38 @@
 
 use std::collections::BTreeMap;
 
-use super::{Facts, Name, WorkloadFacts, suggestion};
+use super::{Facts, WorkloadFacts, WorkloadRef, did_you_mean};
 use crate::import::apps::App;
 use crate::import::message::{Message, code};
-use crate::import::sheet::{Origin, Row};
+use crate::import::tables::{Origin, Row};
 
 /// The entries of a facts file that name a workload of the input.
-pub(in crate::import) struct Matched<'f> {
+pub(in crate::import) struct MatchedFacts<'f> {
     pub(super) facts: &'f Facts,
     /// The facts file's entry for each workload, by workload index.
-    pub(super) entries: BTreeMap<usize, Entry<'f>>,
+    pub(super) entries: BTreeMap<usize, MatchedWorkload<'f>>,
 }
 
 /// The values that the user's facts file gives for one workload.
-pub(super) struct Entry<'f> {
+pub(super) struct MatchedWorkload<'f> {
     pub(super) own: &'f WorkloadFacts,
     /// The scenario keys and values for each caller, by the index of the calling workload.
     pub(super) callers: BTreeMap<usize, &'f [Row]>,
 }
 
 /// Resolves workload names in the facts file, and reports those that do not identify exactly one workload.
-struct Resolver<'r> {
+struct WorkloadResolver<'r> {
     facts: &'r Facts,
     /// The indexes of the workloads, by their names with and without the kind.
     indexes: BTreeMap<String, Vec<usize>>,
     messages: &'r mut Vec<Message>,
 }
 
-impl Resolver<'_> {
+impl WorkloadResolver<'_> {
     /// Returns the index of the named workload. Reports a name that is unknown, ambiguous or already in `taken`.
-    fn resolve<T>(&mut self, name: &Name, apps: &[App<'_>], taken: &BTreeMap<usize, T>) -> Option<usize> {
+    fn resolve<T>(&mut self, name: &WorkloadRef, apps: &[App<'_>], taken: &BTreeMap<usize, T>) -> Option<usize> {
         let error = |text: String, help: String| {
-            Message::error(code::AMBIGUOUS_FACT, self.facts.place(name.spot), text).help(help)
+            Message::error(code::AMBIGUOUS_FACT, self.facts.format_location(name.spot), text).with_help(help)
         };
         let message = match self.indexes.get(&name.text).map_or(&[][..], Vec::as_slice) {
             [index] if !taken.contains_key(index) => return Some(*index),
@@ -43,10 +43,10 @@ impl Resolver<'_> {
             ),
             [] => {
                 let names = self.indexes.keys().filter(|known| known.contains(' ') == name.text.contains(' '));
-                let help = suggestion(&name.text, names.map(String::as_str))
+                let help = did_you_mean(&name.text, names.map(String::as_str))
                     .unwrap_or_else(|| "correct the name, or remove the entry if the workload is gone".to_owned());
                 let text = format!("the input has no workload \"{}\", so these facts are not used", name.text);
-                self.facts.unused(name.spot, text, help)
+                self.facts.unused_fact_warning(name.spot, text, help)
             }
             several => {
                 let names: Vec<String> = several.iter().map(|it| format!("\"{}\"", full_name(&apps[*it]))).collect();
@@ -63,9 +63,9 @@ pub(super) fn full_name(app: &App<'_>) -> String {
     format!("{} {}/{}", app.object.word, app.object.namespace, app.object.name)
 }
 
-impl<'f> Matched<'f> {
-    pub(in crate::import) fn new(facts: &'f Facts, apps: &[App<'_>], messages: &mut Vec<Message>) -> Matched<'f> {
-        let mut resolver = Resolver { facts, indexes: BTreeMap::new(), messages };
+impl<'f> MatchedFacts<'f> {
+    pub(in crate::import) fn new(facts: &'f Facts, apps: &[App<'_>], messages: &mut Vec<Message>) -> MatchedFacts<'f> {
+        let mut resolver = WorkloadResolver { facts, indexes: BTreeMap::new(), messages };
         for (index, app) in apps.iter().enumerate() {
             for name in [format!("{}/{}", app.object.namespace, app.object.name), full_name(app)] {
                 resolver.indexes.entry(name).or_default().push(index);
@@ -79,13 +79,13 @@ impl<'f> Matched<'f> {
                 let index = resolver.resolve(&caller.name, apps, &callers);
                 callers.extend(index.map(|index| (index, caller.rows.as_slice())));
             }
-            entries.insert(index, Entry { own, callers });
+            entries.insert(index, MatchedWorkload { own, callers });
         }
-        Matched { facts, entries }
+        MatchedFacts { facts, entries }
     }
 
     /// Replaces the assumed or measured start-up and shutdown behaviour of workloads with the facts file's values.
-    pub(in crate::import) fn process_rows(&self, apps: &mut [App<'_>], messages: &mut Vec<Message>) {
+    pub(in crate::import) fn apply_process_facts(&self, apps: &mut [App<'_>], messages: &mut Vec<Message>) {
         for (index, entry) in &self.entries {
             let app = &mut apps[*index];
             for fact in &entry.own.process {
@@ -99,7 +99,7 @@ impl<'f> Matched<'f> {
                             full_name(app)
                         );
                         let help = "remove `pre_stop`; to change the delay, edit the hook in the manifest";
-                        messages.push(self.facts.unused(entry.own.name.spot, text, help));
+                        messages.push(self.facts.unused_fact_warning(entry.own.name.spot, text, help));
                     }
                     Some(at) => app.table.rows[at] = fact.clone(),
                     None => app.table.rows.push(fact.clone()),

@@ -2,13 +2,13 @@
 //!
 //! Under a known prefix, an annotation without a rule is unclassified. Annotations with any other prefix are ignored.
 
-use super::rule::{Rule, Schema, gap, irrelevant, listed, prefixed, simulated, unclassified};
+use super::rule::{FieldRule, Schema, gap, irrelevant, listed_only, prefixed, simulated, unclassified};
 
-const OTHERS: Rule = irrelevant("*", "no component that takes part in an upgrade is known to read it");
+const OTHER_ANNOTATIONS: FieldRule = irrelevant("*", "no component that takes part in an upgrade is known to read it");
 
-const SET_LOAD_BALANCER: &str = "set `load_balancer` in the imported scenario";
+const SET_LOAD_BALANCER_FIX: &str = "set `load_balancer` in the imported scenario";
 
-pub(super) const POD: Schema = &[
+pub(super) const POD_ANNOTATIONS: Schema = &[
     simulated("karpenter.sh/do-not-disrupt cluster-autoscaler.kubernetes.io/safe-to-evict"),
     gap(
         "karpenter.sh/do-not-evict",
@@ -21,13 +21,13 @@ pub(super) const POD: Schema = &[
         "sidecar.istio.io/inject sidecar.istio.io/nativeSidecar *linkerd.io/proxy-enable-native-sidecar \
          config.alpha.linkerd.io/proxy-wait-before-exit-seconds",
     ),
-    listed("proxy.istio.io/*", "of the proxy's configuration, only `terminationDrainDuration` is simulated"),
-    listed(
+    listed_only("proxy.istio.io/*", "of the proxy's configuration, only `terminationDrainDuration` is simulated"),
+    listed_only(
         "sidecar.istio.io/proxyCPU* sidecar.istio.io/proxyMemory* config.linkerd.io/proxy-cpu-* \
          config.linkerd.io/proxy-memory-*",
         "the requests of an injected proxy are read only from live pods",
     ),
-    listed("config.linkerd.io/shutdown-grace-period", "the proxy is simulated with its default shutdown behavior"),
+    listed_only("config.linkerd.io/shutdown-grace-period", "the proxy is simulated with its default shutdown behavior"),
     irrelevant(
         "sidecar.istio.io/agentLogLevel sidecar.istio.io/componentLogLevel sidecar.istio.io/enableCoreDump \
          sidecar.istio.io/extraStatTags sidecar.istio.io/interceptionMode sidecar.istio.io/logLevel \
@@ -42,10 +42,10 @@ pub(super) const POD: Schema = &[
     )
     .when(|field| field.is_enabled()),
     unclassified("karpenter.sh/* sidecar.istio.io/* config.alpha.linkerd.io/* config.beta.linkerd.io/*"),
-    OTHERS,
+    OTHER_ANNOTATIONS,
 ];
 
-pub(super) const NODE: Schema = &[
+pub(super) const NODE_ANNOTATIONS: Schema = &[
     simulated("karpenter.sh/do-not-disrupt"),
     irrelevant(
         "karpenter.sh/do-not-consolidate cluster-autoscaler.kubernetes.io/*",
@@ -57,54 +57,54 @@ pub(super) const NODE: Schema = &[
         "bookkeeping of Karpenter",
     ),
     unclassified("karpenter.sh/*"),
-    OTHERS,
+    OTHER_ANNOTATIONS,
 ];
 
-pub(super) const NAMESPACE: Schema = &[
+pub(super) const NAMESPACE_ANNOTATIONS: Schema = &[
     gap(
         "openshift.io/node-selector scheduler.alpha.kubernetes.io/node-selector",
         "admission adds this node selector to every pod in the namespace",
         "add the selector to `node_selector` of the namespace's workloads in the imported scenario",
     ),
-    OTHERS,
+    OTHER_ANNOTATIONS,
 ];
 
-pub(super) const SERVICE: Schema = &[
-    prefixed("service.beta.kubernetes.io/aws-load-balancer-*", AWS),
-    prefixed("service.beta.kubernetes.io/azure-*", AZURE),
-    prefixed("alb.ingress.kubernetes.io/*", ALB),
+pub(super) const SERVICE_ANNOTATIONS: Schema = &[
+    prefixed("service.beta.kubernetes.io/aws-load-balancer-*", AWS_LB_ANNOTATIONS),
+    prefixed("service.beta.kubernetes.io/azure-*", AZURE_LB_ANNOTATIONS),
+    prefixed("alb.ingress.kubernetes.io/*", ALB_ANNOTATIONS),
     simulated("*cloud.google.com/backend-config *.io/load-balancer-type *.com/load-balancer-type *.com/l4-rbs"),
-    listed(
+    listed_only(
         "service.kubernetes.io/topology-mode service.kubernetes.io/topology-aware-hints",
         "the real Service prefers endpoints in the client's zone",
     )
-    .when(|field| field.is(&["Auto", "auto"])),
-    listed(
+    .when(|field| field.is_one_of(&["Auto", "auto"])),
+    listed_only(
         "networking.gke.io/weighted-load-balancing",
         "the simulated load balancer gives each healthy node the same weight",
     ),
-    OTHERS,
+    OTHER_ANNOTATIONS,
 ];
 
-pub(super) const INGRESS: Schema = &[
-    prefixed("alb.ingress.kubernetes.io/*", ALB),
-    listed(
+pub(super) const INGRESS_ANNOTATIONS: Schema = &[
+    prefixed("alb.ingress.kubernetes.io/*", ALB_ANNOTATIONS),
+    listed_only(
         "nginx.ingress.kubernetes.io/proxy-next-upstream* nginx.ingress.kubernetes.io/service-upstream",
         "the ingress controller is simulated with its default retries and endpoints; change them with `router`",
     ),
-    OTHERS,
+    OTHER_ANNOTATIONS,
 ];
 
 /// Rules for the `aws-load-balancer-*` annotations of a Service. Sources: cloud-provider-aws and
 /// aws-load-balancer-controller.
-const AWS: Schema = &[
+const AWS_LB_ANNOTATIONS: Schema = &[
     simulated(
         "connection-draining-* healthcheck-healthy-threshold healthcheck-interval healthcheck-timeout \
          healthcheck-unhealthy-threshold nlb-target-type target-group-attributes type",
     ),
-    listed("healthcheck-*", "the simulated health check passes whenever its target can serve"),
-    listed("attributes cross-zone-load-balancing-enabled", "the simulated load balancer reaches every zone"),
-    gap("target-node-labels", "only some nodes are targets, and a drain can remove all of them", SET_LOAD_BALANCER),
+    listed_only("healthcheck-*", "the simulated health check passes whenever its target can serve"),
+    listed_only("attributes cross-zone-load-balancing-enabled", "the simulated load balancer reaches every zone"),
+    gap("target-node-labels", "only some nodes are targets, and a drain can remove all of them", SET_LOAD_BALANCER_FIX),
     irrelevant(
         "access-log-* additional-resource-tags alpn-policy backend-protocol connection-idle-timeout eip-allocations \
          enable-* inbound-sg-rules-* internal ip-address-type ipv6-addresses listener-attributes* name \
@@ -113,9 +113,9 @@ const AWS: Schema = &[
     ),
 ];
 
-const AZURE: Schema = &[
+const AZURE_LB_ANNOTATIONS: Schema = &[
     simulated("load-balancer-health-probe-interval load-balancer-health-probe-num-of-probe"),
-    listed("load-balancer-health-probe-*", "the simulated health check passes whenever its target can serve"),
+    listed_only("load-balancer-health-probe-*", "the simulated health check passes whenever its target can serve"),
     irrelevant(
         "additional-public-ips allowed-* deny-all-* disable-* dns-label-name load-balancer-disable-tcp-reset \
          load-balancer-enable-high-availability-ports load-balancer-internal* load-balancer-ip* load-balancer-mode \
@@ -124,14 +124,14 @@ const AZURE: Schema = &[
     ),
 ];
 
-const ALB: Schema = &[
+const ALB_ANNOTATIONS: Schema = &[
     simulated(
         "healthcheck-interval-seconds healthcheck-timeout-seconds healthy-threshold-count target-group-attributes \
          target-type unhealthy-threshold-count",
     ),
-    listed("healthcheck-* success-codes", "the simulated health check passes whenever its target can serve"),
-    listed("actions.*", "Services that only an action forwards to get no requests through this load balancer"),
-    gap("target-node-labels", "only some nodes are targets, and a drain can remove all of them", SET_LOAD_BALANCER),
+    listed_only("healthcheck-* success-codes", "the simulated health check passes whenever its target can serve"),
+    listed_only("actions.*", "Services that only an action forwards to get no requests through this load balancer"),
+    gap("target-node-labels", "only some nodes are targets, and a drain can remove all of them", SET_LOAD_BALANCER_FIX),
     irrelevant(
         "auth-* backend-protocol* certificate-arn conditions.* group.* inbound-cidrs ip-address-type listen* \
          load-balancer-* mutual-authentication scheme security-group* shield-* ssl-* subnets tags waf* \

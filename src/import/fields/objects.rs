@@ -1,13 +1,15 @@
 //! The fields of each Kubernetes kind that the import reads, other than Pod.
 
-use super::common::{BOOKKEEPING, DELETION, DERIVED_STATUS, IDENTITY, LABEL_SELECTOR, METADATA, TYPE};
-use super::rule::{Field, Rule, Schema, gap, irrelevant, listed, nested, simulated};
+use super::common::{
+    BOOKKEEPING_FIELDS, DELETION_FIELDS, DERIVED_STATUS, IDENTITY_FIELDS, LABEL_SELECTOR, METADATA, TYPE_META,
+};
+use super::rule::{Field, FieldRule, Schema, gap, irrelevant, listed_only, nested, simulated};
 use super::{annotations, pod};
 use crate::import::kinds::Kind;
 
 /// Returns the field rules for a kind. `None` for third-party kinds, whose importers report unsupported fields
 /// themselves.
-pub(super) fn schema(kind: Kind, name: &str) -> Option<Schema> {
+pub(super) fn schema_for_kind(kind: Kind, name: &str) -> Option<Schema> {
     Some(match kind {
         Kind::Deployment if name != "Deployment" => CUSTOM_DEPLOYMENT,
         Kind::Deployment | Kind::ReplicaSet => DEPLOYMENT,
@@ -15,7 +17,7 @@ pub(super) fn schema(kind: Kind, name: &str) -> Option<Schema> {
         Kind::DaemonSet => DAEMON_SET,
         Kind::Job => JOB,
         Kind::Pod => pod::POD,
-        Kind::Budget => BUDGET,
+        Kind::Budget => PDB,
         Kind::Service => SERVICE,
         Kind::Ingress if name == "Ingress" => INGRESS,
         Kind::Autoscaler => AUTOSCALER,
@@ -23,12 +25,12 @@ pub(super) fn schema(kind: Kind, name: &str) -> Option<Schema> {
         Kind::ApiService => API_SERVICE,
         Kind::PriorityClass => PRIORITY_CLASS,
         Kind::Node => NODE,
-        Kind::Claim => CLAIM,
-        Kind::Volume => VOLUME,
+        Kind::Claim => PERSISTENT_VOLUME_CLAIM,
+        Kind::Volume => PERSISTENT_VOLUME,
         Kind::StorageClass => STORAGE_CLASS,
         Kind::Namespace => NAMESPACE,
         Kind::LimitRange => LIMIT_RANGE,
-        Kind::Quota => QUOTA,
+        Kind::Quota => RESOURCE_QUOTA,
         Kind::ConfigMap => CONFIG_MAP,
         Kind::Ingress
         | Kind::CronJob
@@ -52,24 +54,25 @@ pub(super) fn schema(kind: Kind, name: &str) -> Option<Schema> {
     })
 }
 
-const TEMPLATE: Rule = nested("template", pod::TEMPLATE);
-const HISTORY: Rule = irrelevant("revisionHistoryLimit rollbackTo templateGeneration", "it concerns old revisions");
-const PAUSED: Rule =
-    listed("paused", "rollouts of this workload are simulated as if it were not paused").when(|it| it.is_enabled());
-const STRATEGY: Schema = &[simulated("type"), nested("rollingUpdate", &[simulated("maxSurge maxUnavailable")])];
+const TEMPLATE_FIELD: FieldRule = nested("template", pod::POD_TEMPLATE);
+const REVISION_HISTORY: FieldRule =
+    irrelevant("revisionHistoryLimit rollbackTo templateGeneration", "it concerns old revisions");
+const PAUSED: FieldRule = listed_only("paused", "rollouts of this workload are simulated as if it were not paused")
+    .when(|it| it.is_enabled());
+const UPDATE_STRATEGY: Schema = &[simulated("type"), nested("rollingUpdate", &[simulated("maxSurge maxUnavailable")])];
 
 /// Field rules for Deployment, and for ReplicaSet and ReplicationController, which have a subset of its fields.
 const DEPLOYMENT: Schema = &[
-    TYPE,
+    TYPE_META,
     METADATA,
     simulated("status"),
     nested(
         "spec",
         &[
             simulated("minReadySeconds progressDeadlineSeconds replicas selector"),
-            nested("strategy", STRATEGY),
-            TEMPLATE,
-            HISTORY,
+            nested("strategy", UPDATE_STRATEGY),
+            TEMPLATE_FIELD,
+            REVISION_HISTORY,
             PAUSED,
         ],
     ),
@@ -77,17 +80,17 @@ const DEPLOYMENT: Schema = &[
 
 /// Field rules for an Argo Rollout or an OpenShift DeploymentConfig.
 const CUSTOM_DEPLOYMENT: Schema = &[
-    TYPE,
+    TYPE_META,
     METADATA,
     simulated("status"),
     nested(
         "spec",
         &[
             simulated("minReadySeconds progressDeadlineSeconds replicas selector"),
-            TEMPLATE,
-            HISTORY,
+            TEMPLATE_FIELD,
+            REVISION_HISTORY,
             PAUSED,
-            listed("strategy triggers", "rollouts of this workload are simulated like those of a Deployment"),
+            listed_only("strategy triggers", "rollouts of this workload are simulated like those of a Deployment"),
             gap(
                 "workloadRef",
                 "the Rollout runs the pod template of another object",
@@ -98,44 +101,53 @@ const CUSTOM_DEPLOYMENT: Schema = &[
 ];
 
 const STATEFUL_SET: Schema = &[
-    TYPE,
+    TYPE_META,
     METADATA,
     simulated("status"),
     nested(
         "spec",
         &[
             simulated("minReadySeconds ordinals podManagementPolicy replicas selector"),
-            nested("updateStrategy", &[simulated("type"), nested("rollingUpdate", STATEFUL_UPDATE)]),
-            nested("volumeClaimTemplates", CLAIM),
-            TEMPLATE,
-            HISTORY,
+            nested("updateStrategy", &[simulated("type"), nested("rollingUpdate", STATEFUL_SET_ROLLING_UPDATE)]),
+            nested("volumeClaimTemplates", PERSISTENT_VOLUME_CLAIM),
+            TEMPLATE_FIELD,
+            REVISION_HISTORY,
             irrelevant("persistentVolumeClaimRetentionPolicy", "an eviction never deletes a claim"),
             irrelevant("serviceName", "it only gives the pods DNS names"),
         ],
     ),
 ];
 
-const STATEFUL_UPDATE: Schema = &[
+const STATEFUL_SET_ROLLING_UPDATE: Schema = &[
     simulated("partition"),
-    listed("maxUnavailable", "a simulated StatefulSet rollout replaces one pod at a time").when(|it| !it.is(&["1"])),
+    listed_only("maxUnavailable", "a simulated StatefulSet rollout replaces one pod at a time")
+        .when(|it| !it.is_one_of(&["1"])),
 ];
 
 const DAEMON_SET: Schema = &[
-    TYPE,
+    TYPE_META,
     METADATA,
     DERIVED_STATUS,
-    nested("spec", &[simulated("minReadySeconds selector"), nested("updateStrategy", STRATEGY), TEMPLATE, HISTORY]),
+    nested(
+        "spec",
+        &[
+            simulated("minReadySeconds selector"),
+            nested("updateStrategy", UPDATE_STRATEGY),
+            TEMPLATE_FIELD,
+            REVISION_HISTORY,
+        ],
+    ),
 ];
 
 const JOB: Schema = &[
-    TYPE,
+    TYPE_META,
     METADATA,
     simulated("status"),
     nested(
         "spec",
         &[
             simulated("parallelism selector"),
-            TEMPLATE,
+            TEMPLATE_FIELD,
             irrelevant(
                 "activeDeadlineSeconds backoffLimit backoffLimitPerIndex completionMode completions managedBy \
                  manualSelector maxFailedIndexes podFailurePolicy podReplacementPolicy successPolicy suspend \
@@ -146,8 +158,8 @@ const JOB: Schema = &[
     ),
 ];
 
-const BUDGET: Schema = &[
-    TYPE,
+const PDB: Schema = &[
+    TYPE_META,
     METADATA,
     DERIVED_STATUS,
     nested(
@@ -160,14 +172,22 @@ const BUDGET: Schema = &[
                 "the eviction API may refuse to evict unready pods under a policy that it does not know",
                 "use `IfHealthyBudget` or `AlwaysAllow`",
             )
-            .when(|field| !field.is(&["IfHealthyBudget", "AlwaysAllow"])),
+            .when(|field| !field.is_one_of(&["IfHealthyBudget", "AlwaysAllow"])),
         ],
     ),
 ];
 
 const SERVICE: Schema = &[
-    TYPE,
-    nested("metadata", &[IDENTITY, BOOKKEEPING, DELETION, nested("annotations", annotations::SERVICE)]),
+    TYPE_META,
+    nested(
+        "metadata",
+        &[
+            IDENTITY_FIELDS,
+            BOOKKEEPING_FIELDS,
+            DELETION_FIELDS,
+            nested("annotations", annotations::SERVICE_ANNOTATIONS),
+        ],
+    ),
     DERIVED_STATUS,
     nested("spec", SERVICE_SPEC),
 ];
@@ -178,11 +198,14 @@ const SERVICE_SPEC: Schema = &[
         "ports",
         &[simulated("name port targetPort"), irrelevant("appProtocol nodePort protocol", "all ports share endpoints")],
     ),
-    listed("clusterIP", "clients of a headless Service resolve pods through DNS and may keep using a terminated pod")
-        .when(is_headless),
-    listed("sessionAffinity", "to approximate clients that stay on one pod, set `connections = \"kept-alive\"`")
-        .when(|field| !field.is(&["None"])),
-    listed("topologyKeys trafficDistribution", "the real Service prefers endpoints that are close to the client"),
+    listed_only(
+        "clusterIP",
+        "clients of a headless Service resolve pods through DNS and may keep using a terminated pod",
+    )
+    .when(is_headless),
+    listed_only("sessionAffinity", "to approximate clients that stay on one pod, set `connections = \"kept-alive\"`")
+        .when(|field| !field.is_one_of(&["None"])),
+    listed_only("topologyKeys trafficDistribution", "the real Service prefers endpoints that are close to the client"),
     gap(
         "externalIPs",
         "traffic to an external IP stops while the node that holds the address is down",
@@ -193,7 +216,7 @@ const SERVICE_SPEC: Schema = &[
         "in-cluster requests fail whenever the client's node has no Ready pod of the Service",
         "use the `Cluster` policy, or run the pods as a DaemonSet",
     )
-    .when(|field| field.is_movable() && !field.is(&["Cluster"])),
+    .when(|field| field.is_moved_by_drain() && !field.is_one_of(&["Cluster"])),
     // A headless Service publishes unready pods so that the members of a StatefulSet can find each other.
     gap(
         "publishNotReadyAddresses",
@@ -213,27 +236,35 @@ fn is_headless(field: &Field<'_>) -> bool {
 }
 
 const INGRESS: Schema = &[
-    TYPE,
-    nested("metadata", &[IDENTITY, BOOKKEEPING, DELETION, nested("annotations", annotations::INGRESS)]),
+    TYPE_META,
+    nested(
+        "metadata",
+        &[
+            IDENTITY_FIELDS,
+            BOOKKEEPING_FIELDS,
+            DELETION_FIELDS,
+            nested("annotations", annotations::INGRESS_ANNOTATIONS),
+        ],
+    ),
     DERIVED_STATUS,
     nested("spec", &[simulated("backend defaultBackend ingressClassName rules"), irrelevant("tls", "certificates")]),
 ];
 
 const AUTOSCALER: Schema = &[
-    TYPE,
+    TYPE_META,
     METADATA,
     DERIVED_STATUS,
     nested(
         "spec",
         &[
             simulated("maxReplicas metrics minReplicas scaleTargetRef targetCPUUtilizationPercentage"),
-            listed("behavior", "the autoscaler is simulated with the default scaling policies"),
+            listed_only("behavior", "the autoscaler is simulated with the default scaling policies"),
         ],
     ),
 ];
 
 const WEBHOOKS: Schema = &[
-    TYPE,
+    TYPE_META,
     METADATA,
     nested(
         "webhooks",
@@ -264,7 +295,7 @@ const WEBHOOK_RULE: Schema = &[
 ];
 
 const API_SERVICE: Schema = &[
-    TYPE,
+    TYPE_META,
     METADATA,
     DERIVED_STATUS,
     nested(
@@ -279,12 +310,19 @@ const API_SERVICE: Schema = &[
     ),
 ];
 
-const PRIORITY_CLASS: Schema =
-    &[TYPE, METADATA, simulated("globalDefault preemptionPolicy value"), irrelevant("description", "documentation")];
+const PRIORITY_CLASS: Schema = &[
+    TYPE_META,
+    METADATA,
+    simulated("globalDefault preemptionPolicy value"),
+    irrelevant("description", "documentation"),
+];
 
 const NODE: Schema = &[
-    TYPE,
-    nested("metadata", &[IDENTITY, BOOKKEEPING, DELETION, nested("annotations", annotations::NODE)]),
+    TYPE_META,
+    nested(
+        "metadata",
+        &[IDENTITY_FIELDS, BOOKKEEPING_FIELDS, DELETION_FIELDS, nested("annotations", annotations::NODE_ANNOTATIONS)],
+    ),
     nested(
         "spec",
         &[
@@ -314,8 +352,8 @@ fn is_not_ready(conditions: &Field<'_>) -> bool {
     conditions.at.items().any(|it| it.text_at("type") == Some("Ready") && it.text_at("status") != Some("True"))
 }
 
-const CLAIM: Schema = &[
-    TYPE,
+const PERSISTENT_VOLUME_CLAIM: Schema = &[
+    TYPE_META,
     METADATA,
     DERIVED_STATUS,
     nested(
@@ -330,15 +368,15 @@ const CLAIM: Schema = &[
     ),
 ];
 
-const VOLUME: Schema = &[
-    TYPE,
+const PERSISTENT_VOLUME: Schema = &[
+    TYPE_META,
     METADATA,
     DERIVED_STATUS,
     nested(
         "spec",
         &[
             simulated("awsElasticBlockStore azureDisk csi fc gcePersistentDisk iscsi local nodeAffinity rbd"),
-            listed(
+            listed_only(
                 "cinder flexVolume flocker photonPersistentDisk portworxVolume scaleIO storageos vsphereVolume",
                 "the time to detach and attach this kind of volume is not simulated",
             ),
@@ -353,7 +391,7 @@ const VOLUME: Schema = &[
 ];
 
 const STORAGE_CLASS: Schema = &[
-    TYPE,
+    TYPE_META,
     METADATA,
     simulated("provisioner"),
     irrelevant(
@@ -363,19 +401,28 @@ const STORAGE_CLASS: Schema = &[
 ];
 
 const NAMESPACE: Schema = &[
-    TYPE,
-    nested("metadata", &[IDENTITY, BOOKKEEPING, DELETION, nested("annotations", annotations::NAMESPACE)]),
+    TYPE_META,
+    nested(
+        "metadata",
+        &[
+            IDENTITY_FIELDS,
+            BOOKKEEPING_FIELDS,
+            DELETION_FIELDS,
+            nested("annotations", annotations::NAMESPACE_ANNOTATIONS),
+        ],
+    ),
     irrelevant("spec status", "they concern the deletion of the namespace"),
 ];
 
-const LIMIT_RANGE: Schema = &[TYPE, METADATA, nested("spec", &[nested("limits", LIMIT)])];
+const LIMIT_RANGE: Schema = &[TYPE_META, METADATA, nested("spec", &[nested("limits", LIMIT_RANGE_ITEM)])];
 
-const LIMIT: Schema = &[
+const LIMIT_RANGE_ITEM: Schema = &[
     simulated("default defaultRequest max min type"),
     irrelevant("maxLimitRequestRatio", "it applies to a replacement pod as it did to the original"),
 ];
 
-const QUOTA: Schema = &[TYPE, METADATA, simulated("status"), nested("spec", &[simulated("hard scopeSelector scopes")])];
+const RESOURCE_QUOTA: Schema =
+    &[TYPE_META, METADATA, simulated("status"), nested("spec", &[simulated("hard scopeSelector scopes")])];
 
 const CONFIG_MAP: Schema =
-    &[TYPE, METADATA, simulated("data"), irrelevant("binaryData immutable", "they contain no Service address")];
+    &[TYPE_META, METADATA, simulated("data"), irrelevant("binaryData immutable", "they contain no Service address")];

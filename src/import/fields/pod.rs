@@ -1,36 +1,37 @@
 //! The fields of Pods and pod templates.
 
 use super::annotations;
-use super::common::{BOOKKEEPING, IDENTITY, LABEL_SELECTOR, REQUIREMENT, TYPE};
-use super::rule::{Rule, Schema, gap, irrelevant, listed, nested, simulated};
-use crate::import::node::At;
+use super::common::{BOOKKEEPING_FIELDS, IDENTITY_FIELDS, LABEL_SELECTOR, SELECTOR_REQUIREMENT, TYPE_META};
+use super::rule::{FieldRule, Schema, gap, irrelevant, listed_only, nested, simulated};
+use crate::import::tree::YamlRef;
 
-pub(super) const POD: Schema = &[TYPE, METADATA, nested("spec", SPEC), simulated("status")];
-pub(super) const TEMPLATE: Schema = &[METADATA, nested("spec", SPEC)];
+pub(super) const POD: Schema = &[TYPE_META, METADATA, nested("spec", POD_SPEC), simulated("status")];
+pub(super) const POD_TEMPLATE: Schema = &[METADATA, nested("spec", POD_SPEC)];
 
 /// The toleration that admission adds for unready and unreachable nodes, in seconds.
 /// Source: kubernetes `plugin/pkg/admission/defaulttolerationseconds`.
 const DEFAULT_TOLERATION_SECONDS: i64 = 300;
 
-const PIN: &str = "if the pods fit only on some nodes, say so with `node_selector` in the imported scenario";
+const NODE_SELECTOR_FIX: &str =
+    "if the pods fit only on some nodes, say so with `node_selector` in the imported scenario";
 
-const METADATA: Rule = nested(
+const METADATA: FieldRule = nested(
     "metadata",
     &[
-        IDENTITY,
-        BOOKKEEPING,
+        IDENTITY_FIELDS,
+        BOOKKEEPING_FIELDS,
         simulated("deletionTimestamp"),
-        nested("annotations", annotations::POD),
+        nested("annotations", annotations::POD_ANNOTATIONS),
         gap(
             "finalizers",
             "a drain waits until a controller removes the finalizer from the evicted pod",
             "check that the controller removes it promptly",
         )
-        .when(|field| field.is_movable() && field.at.items().any(|it| !is_job_tracking(it))),
+        .when(|field| field.is_moved_by_drain() && field.at.items().any(|it| !is_job_tracking(it))),
     ],
 );
 
-const SPEC: Schema = &[
+const POD_SPEC: Schema = &[
     simulated(
         "hostNetwork nodeName nodeSelector overhead preemptionPolicy priorityClassName terminationGracePeriodSeconds",
     ),
@@ -38,21 +39,28 @@ const SPEC: Schema = &[
     nested("affinity", AFFINITY),
     nested("resources", RESOURCES),
     nested("tolerations", TOLERATION),
-    nested("topologySpreadConstraints", SPREAD),
+    nested("topologySpreadConstraints", SPREAD_CONSTRAINT),
     nested("volumes", VOLUME),
-    listed("initContainers", "init containers delay pod startup by an unknown time; add that time to `start_up`")
-        .when(|field| field.is_movable() && field.at.items().any(|it| it.text_at("restartPolicy") != Some("Always"))),
+    listed_only("initContainers", "init containers delay pod startup by an unknown time; add that time to `start_up`")
+        .when(|field| {
+            field.is_moved_by_drain() && field.at.items().any(|it| it.text_at("restartPolicy") != Some("Always"))
+        }),
     gap(
         "readinessGates",
         "a replacement pod is not Ready until a controller sets the gate's condition",
         "add the controller's delay to `start_up` in the imported scenario",
     )
     .when(|field| !field.at.items().all(is_load_balancer_gate)),
-    gap("resourceClaims", "a replacement pod needs a node with a free device", PIN).when(|field| field.is_movable()),
-    gap("runtimeClassName", "the RuntimeClass can restrict the pods to some nodes and add to their requests", PIN)
-        .when(|field| field.is_movable()),
-    gap("schedulerName", "another scheduler places the pods, by rules that are not known", PIN)
-        .when(|field| field.is_movable() && !field.is(&["default-scheduler"])),
+    gap("resourceClaims", "a replacement pod needs a node with a free device", NODE_SELECTOR_FIX)
+        .when(|field| field.is_moved_by_drain()),
+    gap(
+        "runtimeClassName",
+        "the RuntimeClass can restrict the pods to some nodes and add to their requests",
+        NODE_SELECTOR_FIX,
+    )
+    .when(|field| field.is_moved_by_drain()),
+    gap("schedulerName", "another scheduler places the pods, by rules that are not known", NODE_SELECTOR_FIX)
+        .when(|field| field.is_moved_by_drain() && !field.is_one_of(&["default-scheduler"])),
     gap(
         "schedulingGates",
         "a replacement pod stays Pending until a controller removes the gate",
@@ -82,8 +90,8 @@ const CONTAINER: Schema = &[
         &[simulated("containerPort hostPort name protocol"), irrelevant("hostIP", "it can only avoid a port conflict")],
     ),
     nested("resources", RESOURCES),
-    listed("imagePullPolicy", "with `Never`, the pods start only on nodes that already have the image")
-        .when(|field| field.is(&["Never"])),
+    listed_only("imagePullPolicy", "with `Never`, the pods start only on nodes that already have the image")
+        .when(|field| field.is_one_of(&["Never"])),
     irrelevant("resizePolicy restartPolicyRules", "they apply with or without an upgrade"),
     irrelevant(
         "securityContext stdin stdinOnce terminationMessagePath terminationMessagePolicy tty volumeDevices \
@@ -94,7 +102,7 @@ const CONTAINER: Schema = &[
 
 const LIFECYCLE: Schema = &[
     nested("preStop", &[simulated("exec httpGet sleep tcpSocket")]),
-    listed("postStart", "the hook delays pod startup by an unknown time; add that time to `start_up`"),
+    listed_only("postStart", "the hook delays pod startup by an unknown time; add that time to `start_up`"),
     simulated("stopSignal"),
 ];
 
@@ -109,35 +117,41 @@ const RESOURCES: Schema =
 
 const QUANTITIES: Schema = &[
     simulated("cpu memory"),
-    listed("ephemeral-storage", "every node is assumed to have enough ephemeral storage"),
-    gap("*", "a replacement pod needs a node with enough of this resource", PIN)
-        .when(|field| field.is_movable() && !field.is(&["0"])),
+    listed_only("ephemeral-storage", "every node is assumed to have enough ephemeral storage"),
+    gap("*", "a replacement pod needs a node with enough of this resource", NODE_SELECTOR_FIX)
+        .when(|field| field.is_moved_by_drain() && !field.is_one_of(&["0"])),
 ];
 
 const AFFINITY: Schema = &[
     nested(
         "nodeAffinity",
         &[
-            nested(REQUIRED, &[nested("nodeSelectorTerms", &[nested("matchExpressions matchFields", REQUIREMENT)])]),
-            listed(PREFERRED, "preferred node affinity is ignored when pods are scheduled"),
+            nested(
+                REQUIRED_TERMS_KEY,
+                &[nested("nodeSelectorTerms", &[nested("matchExpressions matchFields", SELECTOR_REQUIREMENT)])],
+            ),
+            listed_only(PREFERRED_TERMS_KEY, "preferred node affinity is ignored when pods are scheduled"),
         ],
     ),
     nested(
         "podAffinity",
-        &[nested(REQUIRED, POD_TERM), listed(PREFERRED, "preferred pod affinity is ignored when pods are scheduled")],
+        &[
+            nested(REQUIRED_TERMS_KEY, POD_AFFINITY_TERM),
+            listed_only(PREFERRED_TERMS_KEY, "preferred pod affinity is ignored when pods are scheduled"),
+        ],
     ),
-    nested("podAntiAffinity", &[nested(REQUIRED, POD_TERM), simulated(PREFERRED)]),
+    nested("podAntiAffinity", &[nested(REQUIRED_TERMS_KEY, POD_AFFINITY_TERM), simulated(PREFERRED_TERMS_KEY)]),
 ];
 
-const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
-const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
+const REQUIRED_TERMS_KEY: &str = "requiredDuringSchedulingIgnoredDuringExecution";
+const PREFERRED_TERMS_KEY: &str = "preferredDuringSchedulingIgnoredDuringExecution";
 
-const POD_TERM: Schema = &[
+const POD_AFFINITY_TERM: Schema = &[
     simulated("matchLabelKeys mismatchLabelKeys namespaces topologyKey"),
     nested("labelSelector namespaceSelector", LABEL_SELECTOR),
 ];
 
-const SPREAD: Schema = &[
+const SPREAD_CONSTRAINT: Schema = &[
     simulated("matchLabelKeys maxSkew minDomains nodeAffinityPolicy nodeTaintsPolicy topologyKey whenUnsatisfiable"),
     nested("labelSelector", LABEL_SELECTOR),
 ];
@@ -145,32 +159,38 @@ const SPREAD: Schema = &[
 const TOLERATION: Schema = &[
     simulated("effect key value"),
     gap("operator", "only `Equal` and `Exists` are simulated", "set `tolerations` in the imported scenario")
-        .when(|field| !field.is(&["Equal", "Exists"])),
-    listed("tolerationSeconds", "all pods share one value; set it with `cluster.control_plane.controllers.toleration`")
-        .when(|field| field.at.whole() != Some(DEFAULT_TOLERATION_SECONDS)),
+        .when(|field| !field.is_one_of(&["Equal", "Exists"])),
+    listed_only(
+        "tolerationSeconds",
+        "all pods share one value; set it with `cluster.control_plane.controllers.toleration`",
+    )
+    .when(|field| field.at.as_int() != Some(DEFAULT_TOLERATION_SECONDS)),
 ];
 
 const VOLUME: Schema = &[
     simulated("emptyDir hostPath name persistentVolumeClaim"),
-    listed("csi ephemeral", "mounting the volume delays pod startup by an unknown time; add that time to `start_up`"),
+    listed_only(
+        "csi ephemeral",
+        "mounting the volume delays pod startup by an unknown time; add that time to `start_up`",
+    ),
     gap(
         "awsElasticBlockStore azureDisk cinder fc flexVolume flocker gcePersistentDisk iscsi photonPersistentDisk \
          portworxVolume rbd scaleIO storageos vsphereVolume",
         "a replacement pod waits until the disk is detached from the old node, and may be limited to its zone",
         "mount the disk through a PersistentVolumeClaim",
     )
-    .when(|field| field.is_movable()),
+    .when(|field| field.is_moved_by_drain()),
     irrelevant("configMap downwardAPI gitRepo image projected secret", "the kubelet creates it on any node"),
     irrelevant("azureFile cephfs glusterfs nfs quobyte", "any number of nodes can mount it at once"),
 ];
 
-fn is_job_tracking(finalizer: At<'_>) -> bool {
+fn is_job_tracking(finalizer: YamlRef<'_>) -> bool {
     finalizer.text() == Some("batch.kubernetes.io/job-tracking")
 }
 
 /// Whether a readiness gate is that of an AWS or Google Cloud load balancer. Such gates only keep an old pod running
 /// until its replacement gets traffic.
-fn is_load_balancer_gate(gate: At<'_>) -> bool {
+fn is_load_balancer_gate(gate: YamlRef<'_>) -> bool {
     let condition = gate.text_at("conditionType").unwrap_or_default();
     condition.starts_with("target-health.") || condition == "cloud.google.com/load-balancer-neg-ready"
 }

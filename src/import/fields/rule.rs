@@ -1,14 +1,14 @@
 //! The rule types and constructors that the field classification tables use.
 
-use crate::import::node::At;
 use crate::import::objects::Object;
+use crate::import::tree::YamlRef;
 
 /// The rules for the fields of one API type, or for the keys of a map such as `annotations`.
-pub(super) type Schema = &'static [Rule];
+pub(super) type Schema = &'static [FieldRule];
 
 /// How the import treats a field.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Class {
+pub(super) enum FieldClass {
     /// The import reads the field and everything below it.
     Simulated,
     /// Neither the field nor anything below it can change the outcome of an upgrade.
@@ -28,45 +28,45 @@ pub(super) enum Class {
 /// A field that is present in the input.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Field<'a> {
-    pub(super) at: At<'a>,
+    pub(super) at: YamlRef<'a>,
     pub(super) object: Object<'a>,
     /// Whether the pods that the object runs or selects belong to DaemonSets, which a drain does not move.
     pub(super) is_per_node: bool,
 }
 
 impl Field<'_> {
-    pub(super) fn is(&self, values: &[&str]) -> bool {
+    pub(super) fn is_one_of(&self, values: &[&str]) -> bool {
         self.at.text().is_some_and(|text| values.contains(&text))
     }
 
     /// Whether the value is anything but `false` or `disabled`.
     pub(super) fn is_enabled(&self) -> bool {
-        self.at.flag() != Some(false) && !self.is(&["disabled"])
+        self.at.as_bool() != Some(false) && !self.is_one_of(&["disabled"])
     }
 
-    pub(super) fn is_movable(&self) -> bool {
+    pub(super) fn is_moved_by_drain(&self) -> bool {
         !self.is_per_node
     }
 }
 
 /// Assigns a class to the fields with the given names.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Rule {
+pub(super) struct FieldRule {
     /// Field names, separated by spaces. A name may start or end with `*`, which matches any text.
     names: &'static str,
-    pub(super) class: Class,
+    pub(super) class: FieldClass,
     /// Decides whether to report the field. Returns false if the value is the default or is harmless for this object.
     pub(super) applies: fn(&Field<'_>) -> bool,
 }
 
-impl Rule {
-    const fn new(names: &'static str, class: Class) -> Rule {
-        Rule { names, class, applies: |_| true }
+impl FieldRule {
+    const fn new(names: &'static str, class: FieldClass) -> FieldRule {
+        FieldRule { names, class, applies: |_| true }
     }
 
     /// Reports the field only if `applies` returns true.
-    pub(super) const fn when(self, applies: fn(&Field<'_>) -> bool) -> Rule {
-        Rule { applies, ..self }
+    pub(super) const fn when(self, applies: fn(&Field<'_>) -> bool) -> FieldRule {
+        FieldRule { applies, ..self }
     }
 
     fn names(&self) -> impl Iterator<Item = &'static str> + use<> {
@@ -82,44 +82,44 @@ impl Rule {
 }
 
 /// Every rule that names `key`, or else the first whose pattern matches it. Empty if the key is unclassified.
-pub(super) fn rules_for(schema: Schema, key: &str) -> Vec<&'static Rule> {
-    let mut rules: Vec<&Rule> = schema.iter().filter(|rule| rule.names().any(|name| name == key)).collect();
+pub(super) fn rules_for(schema: Schema, key: &str) -> Vec<&'static FieldRule> {
+    let mut rules: Vec<&FieldRule> = schema.iter().filter(|rule| rule.names().any(|name| name == key)).collect();
     if rules.is_empty() {
         rules.extend(schema.iter().find(|rule| rule.matches_pattern(key)));
     }
     match rules[..] {
-        [Rule { names, class: Class::Prefixed(rest), .. }] => rules_for(rest, &key[names.len() - 1..]),
+        [FieldRule { names, class: FieldClass::Prefixed(rest), .. }] => rules_for(rest, &key[names.len() - 1..]),
         _ => rules,
     }
 }
 
-pub(super) const fn simulated(names: &'static str) -> Rule {
-    Rule::new(names, Class::Simulated)
+pub(super) const fn simulated(names: &'static str) -> FieldRule {
+    FieldRule::new(names, FieldClass::Simulated)
 }
 
 /// Marks fields that cannot affect an upgrade. `reason` only documents the rule.
-pub(super) const fn irrelevant(names: &'static str, reason: &'static str) -> Rule {
+pub(super) const fn irrelevant(names: &'static str, reason: &'static str) -> FieldRule {
     assert!(!reason.is_empty(), "an irrelevant field needs a reason");
-    Rule::new(names, Class::Irrelevant)
+    FieldRule::new(names, FieldClass::Irrelevant)
 }
 
-pub(super) const fn nested(names: &'static str, schema: Schema) -> Rule {
-    Rule::new(names, Class::Nested(schema))
+pub(super) const fn nested(names: &'static str, schema: Schema) -> FieldRule {
+    FieldRule::new(names, FieldClass::Nested(schema))
 }
 
 /// Classifies the keys with a prefix by looking up the rest in `schema`. `pattern` is the prefix followed by `*`.
-pub(super) const fn prefixed(pattern: &'static str, schema: Schema) -> Rule {
-    Rule::new(pattern, Class::Prefixed(schema))
+pub(super) const fn prefixed(pattern: &'static str, schema: Schema) -> FieldRule {
+    FieldRule::new(pattern, FieldClass::Prefixed(schema))
 }
 
-pub(super) const fn listed(names: &'static str, effect: &'static str) -> Rule {
-    Rule::new(names, Class::Listed { effect })
+pub(super) const fn listed_only(names: &'static str, effect: &'static str) -> FieldRule {
+    FieldRule::new(names, FieldClass::Listed { effect })
 }
 
-pub(super) const fn gap(names: &'static str, effect: &'static str, fix: &'static str) -> Rule {
-    Rule::new(names, Class::Gap { effect, fix })
+pub(super) const fn gap(names: &'static str, effect: &'static str, fix: &'static str) -> FieldRule {
+    FieldRule::new(names, FieldClass::Gap { effect, fix })
 }
 
-pub(super) const fn unclassified(names: &'static str) -> Rule {
-    Rule::new(names, Class::Unclassified)
+pub(super) const fn unclassified(names: &'static str) -> FieldRule {
+    FieldRule::new(names, FieldClass::Unclassified)
 }

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
 
-use super::kubectl::{Cause, Unlisted};
+use super::kubectl::{ListFailure, UnlistedResource};
 use super::resources::Resource;
 use super::schema;
 use crate::import::kinds::Kind;
@@ -17,7 +17,7 @@ use crate::import::message::{Message, code};
 /// The number of hash digits in the ClusterRole's name. An estimate: enough for the few roles of one cluster.
 const NAME_HASH_DIGITS: usize = 6;
 
-pub(super) struct Report {
+pub(super) struct UnlistedReport {
     pub(super) warnings: Vec<Message>,
     /// A ClusterRole and binding that grant the denied kinds, as YAML for `kubectl apply`.
     pub(super) cluster_role: Option<String>,
@@ -25,53 +25,53 @@ pub(super) struct Report {
 
 /// Builds the warnings and the ClusterRole for the resources that were not listed. `workload_owners` holds kinds as
 /// `Kind.group`. `openapi` is called at most once, and only if a schema is needed.
-pub(super) fn report(
-    unlisted: &[Unlisted<'_>],
+pub(super) fn report_unlisted(
+    unlisted: &[UnlistedResource<'_>],
     workload_owners: &BTreeSet<String>,
     openapi: impl FnOnce() -> Vec<u8>,
-) -> Report {
+) -> UnlistedReport {
     let without_pods = LazyCell::new(|| schema::kinds_without_pods(&openapi()));
     let could_change_verdict = |resource: &Resource| {
         let (kind, name) = (resource.import_kind(), resource.qualified_kind());
         let is_read = resource.is_built_in() || !matches!(kind, Kind::Idle | Kind::Other);
         is_read || workload_owners.contains(&name) || (kind == Kind::Other && !without_pods.contains(&name))
     };
-    let (needed, harmless): (Vec<&Unlisted<'_>>, Vec<&Unlisted<'_>>) =
+    let (needed, harmless): (Vec<&UnlistedResource<'_>>, Vec<&UnlistedResource<'_>>) =
         unlisted.iter().partition(|unlisted| could_change_verdict(unlisted.resource));
-    let role = Role::granting(&needed);
-    let mut warnings: Vec<Message> = needed.iter().map(|unlisted| warning(unlisted, &role)).collect();
+    let role = ClusterRole::granting(&needed);
+    let mut warnings: Vec<Message> = needed.iter().map(|unlisted| unlisted_warning(unlisted, &role)).collect();
     warnings.extend(harmless.iter().map(|unlisted| {
         let text = "the cluster did not list this custom kind; it declares no pods and owns no workload, so the \
                     verdict does not depend on it";
         Message::warning(code::NOT_LISTED, unlisted.resource.qualified_kind(), text)
     }));
-    Report { warnings, cluster_role: (!role.rules.is_empty()).then(|| role.manifests()) }
+    UnlistedReport { warnings, cluster_role: (!role.rules.is_empty()).then(|| role.to_yaml()) }
 }
 
-fn warning(unlisted: &Unlisted<'_>, role: &Role<'_>) -> Message {
+fn unlisted_warning(unlisted: &UnlistedResource<'_>, role: &ClusterRole<'_>) -> Message {
     let (kind, name) = (unlisted.resource.qualified_kind(), unlisted.resource.qualified_name());
     let (problem, help) = match unlisted.cause {
-        Cause::Forbidden { .. } => (
+        ListFailure::Forbidden { .. } => (
             format!("RBAC denies listing {name}"),
             format!("grant `list` on {name} cluster-wide, as the ClusterRole {} printed on stderr does", role.name),
         ),
-        Cause::ServerError => (
+        ListFailure::ServerError => (
             format!("the API server failed to list {name}"),
             format!("run `kubectl get {name} -A` to see the error; check the resource's conversion webhook"),
         ),
     };
     let text = format!("{problem}, so the cluster's {} objects were not read", unlisted.resource.kind);
-    Message::warning(code::DENIED, kind, text).help(help)
+    Message::warning(code::DENIED, kind, text).with_help(help)
 }
 
 /// The warning for an aggregated API that is down. Its kinds are unknown, so the group stands in for them.
-pub(super) fn unavailable_group(group: &str) -> Message {
+pub(super) fn unavailable_group_warning(group: &str) -> Message {
     Message::warning(code::DENIED, group, format!("the API group {group} is unavailable, so its objects were not read"))
-        .help("run `kubectl get apiservices` to find the unavailable APIService, and repair or delete it")
+        .with_help("run `kubectl get apiservices` to find the unavailable APIService, and repair or delete it")
 }
 
 /// A ClusterRole for the denied resources.
-struct Role<'a> {
+struct ClusterRole<'a> {
     /// Contains a hash of the rules and the user, so that applying a later role does not replace an earlier one.
     name: String,
     /// Resource names by API group.
@@ -79,21 +79,21 @@ struct Role<'a> {
     user: Option<&'a str>,
 }
 
-impl<'a> Role<'a> {
-    fn granting(unlisted: &[&'a Unlisted<'a>]) -> Role<'a> {
+impl<'a> ClusterRole<'a> {
+    fn granting(unlisted: &[&'a UnlistedResource<'a>]) -> ClusterRole<'a> {
         let (mut rules, mut user) = (BTreeMap::<&str, BTreeSet<&str>>::new(), None);
-        for Unlisted { resource, cause } in unlisted {
-            if let Cause::Forbidden { user: named } = cause {
+        for UnlistedResource { resource, cause } in unlisted {
+            if let ListFailure::Forbidden { user: named } = cause {
                 rules.entry(&resource.group).or_default().insert(&resource.name);
                 user = user.or(named.as_deref());
             }
         }
         let hash = blake3::hash(json!([rules, user]).to_string().as_bytes()).to_hex();
-        Role { name: format!("rollproof-reader-{}", &hash[..NAME_HASH_DIGITS]), rules, user }
+        ClusterRole { name: format!("rollproof-reader-{}", &hash[..NAME_HASH_DIGITS]), rules, user }
     }
 
     /// Renders the ClusterRole and its binding. Names from the cluster are quoted as JSON, which is always valid YAML.
-    fn manifests(&self) -> String {
+    fn to_yaml(&self) -> String {
         let name = &self.name;
         let header =
             |kind| format!("apiVersion: rbac.authorization.k8s.io/v1\nkind: {kind}\nmetadata:\n  name: {name}\n");

@@ -10,16 +10,16 @@ use std::time::Duration;
 use super::resources::{self, Discovery, Resource};
 use crate::base::Version;
 use crate::import::message::{Message, code};
-use crate::import::program::{self, Output};
-use crate::import::versions::version;
+use crate::import::subprocess::{self, ProgramOutput};
+use crate::import::versions::parse_version;
 
 /// Limit for each HTTP request; kubectl lists in pages. Estimate: many times what a loaded API server needs for one
 /// page.
 const REQUEST_TIMEOUT: &str = "--request-timeout=30s";
 /// Limit for the first call. The request timeout does not cover a credential plugin that waits for a login. Estimate.
-const CONNECT_LIMIT: Duration = Duration::from_secs(120);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(120);
 /// Limit for every other call. Estimate: enough for 150,000 pods.
-const CALL_LIMIT: Duration = Duration::from_secs(1800);
+const CALL_TIMEOUT: Duration = Duration::from_secs(1800);
 
 /// The prefix of an error that the API server returned. The rest of the line can quote an object.
 const SERVER_ERROR: &str = "Error from server";
@@ -31,13 +31,13 @@ const INCOMPLETE_DISCOVERY: &str = "unable to retrieve the complete list of serv
 
 /// A resource that the API server did not list.
 #[derive(Debug)]
-pub(super) struct Unlisted<'r> {
+pub(super) struct UnlistedResource<'r> {
     pub(super) resource: &'r Resource,
-    pub(super) cause: Cause,
+    pub(super) cause: ListFailure,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Cause {
+pub(super) enum ListFailure {
     /// The user lacks the `list` permission. The error usually names the user.
     Forbidden { user: Option<String> },
     /// The server failed, typically because the conversion webhook of a custom resource is down.
@@ -49,7 +49,7 @@ pub(super) enum Cause {
 pub(super) struct Listing<'r> {
     /// The JSON List that each call printed.
     pub(super) lists: Vec<Vec<u8>>,
-    pub(super) unlisted: Vec<Unlisted<'r>>,
+    pub(super) unlisted: Vec<UnlistedResource<'r>>,
 }
 
 /// The user's kubectl, bound to a context whose cluster has answered.
@@ -64,12 +64,12 @@ impl<'a> Kubectl<'a> {
     /// Asks for the server version, which also tests the context and the connection.
     pub(super) fn connect(context: &'a str, stop: &'a AtomicBool) -> Result<(Kubectl<'a>, Version), Message> {
         let mut kubectl = Kubectl { context, stop, notices: BTreeSet::new() };
-        let output = kubectl.run(&["version", "--output=json"], CONNECT_LIMIT)?;
+        let output = kubectl.run(&["version", "--output=json"], CONNECT_TIMEOUT)?;
         if !output.succeeded {
             return Err(kubectl.connection_failed(&output));
         }
         let printed: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
-        let found = printed["serverVersion"]["gitVersion"].as_str().and_then(version);
+        let found = printed["serverVersion"]["gitVersion"].as_str().and_then(parse_version);
         let (server_version, _) = found.ok_or_else(|| kubectl.unexpected_output("version"))?;
         kubectl.notices = output.stderr.lines().map(|line| line.trim().to_owned()).collect();
         Ok((kubectl, server_version))
@@ -77,8 +77,8 @@ impl<'a> Kubectl<'a> {
 
     /// Finds the resources that the cluster can list. An aggregated API that is down does not fail this.
     pub(super) fn discover(&self) -> Result<Discovery, Message> {
-        let output = self.run(&["api-resources", "--verbs=list", "--no-headers"], CALL_LIMIT)?;
-        let incomplete = self.errors(&output).find_map(|line| Some(line.split_once(INCOMPLETE_DISCOVERY)?.1));
+        let output = self.run(&["api-resources", "--verbs=list", "--no-headers"], CALL_TIMEOUT)?;
+        let incomplete = self.error_lines(&output).find_map(|line| Some(line.split_once(INCOMPLETE_DISCOVERY)?.1));
         if !output.succeeded && incomplete.is_none() {
             return Err(self.connection_failed(&output));
         }
@@ -99,10 +99,12 @@ impl<'a> Kubectl<'a> {
         if resources.is_empty() {
             return Ok(());
         }
-        let names = resources::argument(resources);
-        let output = self.run(&[&["get", &names, "--all-namespaces", "--output=json"], flags].concat(), CALL_LIMIT)?;
-        let errors: Vec<&str> = if output.succeeded { Vec::new() } else { self.errors(&output).collect() };
-        let denied: Option<Vec<Unlisted<'r>>> = errors.iter().map(|line| forbidden(line, resources)).collect();
+        let names = resources::kubectl_get_argument(resources);
+        let output =
+            self.run(&[&["get", &names, "--all-namespaces", "--output=json"], flags].concat(), CALL_TIMEOUT)?;
+        let errors: Vec<&str> = if output.succeeded { Vec::new() } else { self.error_lines(&output).collect() };
+        let denied: Option<Vec<UnlistedResource<'r>>> =
+            errors.iter().map(|line| parse_forbidden_error(line, resources)).collect();
         if let Some(denied) = denied.filter(|denied| output.succeeded || !denied.is_empty()) {
             if denied.len() < resources.len() {
                 listing.lists.push(output.stdout);
@@ -113,7 +115,7 @@ impl<'a> Kubectl<'a> {
         let only_server_errors = !errors.is_empty() && errors.iter().all(|line| line.starts_with(SERVER_ERROR));
         match resources {
             &[resource] if only_server_errors && !resource.is_built_in() => {
-                listing.unlisted.push(Unlisted { resource, cause: Cause::ServerError });
+                listing.unlisted.push(UnlistedResource { resource, cause: ListFailure::ServerError });
                 Ok(())
             }
             [_, _, ..] if only_server_errors => {
@@ -126,38 +128,39 @@ impl<'a> Kubectl<'a> {
     }
 
     /// Fetches the cluster's OpenAPI v2 document, which every authenticated user may read. Empty if it is unavailable.
-    pub(super) fn openapi(&self) -> Vec<u8> {
-        let output = self.run(&["get", "--raw=/openapi/v2"], CALL_LIMIT).ok();
+    pub(super) fn fetch_openapi(&self) -> Vec<u8> {
+        let output = self.run(&["get", "--raw=/openapi/v2"], CALL_TIMEOUT).ok();
         output.filter(|output| output.succeeded).map(|output| output.stdout).unwrap_or_default()
     }
 
     pub(super) fn unexpected_output(&self, subcommand: &str) -> Message {
         self.error(format!("the output of `kubectl {subcommand}` is incomplete or not in the expected format"))
-            .help("use a kubectl within one minor version of the cluster, and no wrapper that changes its output")
+            .with_help("use a kubectl within one minor version of the cluster, and no wrapper that changes its output")
     }
 
-    fn run(&self, arguments: &[&str], limit: Duration) -> Result<Output, Message> {
-        let mut command = program::kubectl();
+    fn run(&self, arguments: &[&str], limit: Duration) -> Result<ProgramOutput, Message> {
+        let mut command = subprocess::kubectl_command();
         command.args(arguments).arg(format!("--context={}", self.context)).arg(REQUEST_TIMEOUT);
-        program::run(&mut command, limit, self.stop).map_err(|error| error.message("kubectl", &self.place()))
+        subprocess::run(&mut command, limit, self.stop)
+            .map_err(|error| error.to_message("kubectl", &self.context_flag()))
     }
 
     /// The lines of stderr that may report a failure. An unknown line counts as a failure, so that an interrupted list
     /// is never mistaken for a complete one.
-    fn errors<'o>(&self, output: &'o Output) -> impl Iterator<Item = &'o str> {
+    fn error_lines<'o>(&self, output: &'o ProgramOutput) -> impl Iterator<Item = &'o str> {
         let is_harmless = |line: &str| line.is_empty() || line.starts_with("Warning:") || is_log_line(line);
         output.stderr.lines().map(str::trim).filter(move |line| !is_harmless(line) && !self.notices.contains(*line))
     }
 
     /// Builds the error for a call that reads no objects, whose stderr is therefore safe to show.
-    fn connection_failed(&self, output: &Output) -> Message {
-        let cause = self.errors(output).collect::<Vec<_>>().join("; ");
+    fn connection_failed(&self, output: &ProgramOutput) -> Message {
+        let cause = self.error_lines(output).collect::<Vec<_>>().join("; ");
         let help = match cause.contains("context") && cause.contains("does not exist") {
             true => "run `kubectl config get-contexts` to see the available contexts".to_owned(),
             false => format!("check your network and login with `kubectl --context {} version`", self.context),
         };
         let cause = if cause.is_empty() { "it failed without an error message" } else { &cause };
-        self.error(format!("kubectl cannot read the cluster: {cause}")).help(help)
+        self.error(format!("kubectl cannot read the cluster: {cause}")).with_help(help)
     }
 
     /// Builds the error for a failed list, with only the parts of stderr that cannot quote an object.
@@ -167,14 +170,14 @@ impl<'a> Kubectl<'a> {
         let is_status_enough = errors.iter().all(|line| line.starts_with(SERVER_ERROR));
         let cause = connection.copied().or_else(|| status().filter(|_| is_status_enough));
         self.error(format!("kubectl cannot list the cluster's objects: {}", cause.unwrap_or("the request broke off")))
-            .help(format!("see the full error with `kubectl --context {} get {names} -A -o name`", self.context))
+            .with_help(format!("see the full error with `kubectl --context {} get {names} -A -o name`", self.context))
     }
 
     fn error(&self, text: String) -> Message {
-        Message::error(code::PROGRAM, self.place(), text)
+        Message::error(code::PROGRAM, self.context_flag(), text)
     }
 
-    fn place(&self) -> String {
+    fn context_flag(&self) -> String {
         format!("--context {}", self.context)
     }
 }
@@ -186,7 +189,7 @@ fn is_log_line(line: &str) -> bool {
 }
 
 /// Parses the denied resource from an error such as `User "jo" cannot list resource "nodes" in API group ""`.
-fn forbidden<'r>(line: &str, resources: &[&'r Resource]) -> Option<Unlisted<'r>> {
+fn parse_forbidden_error<'r>(line: &str, resources: &[&'r Resource]) -> Option<UnlistedResource<'r>> {
     let message = line.strip_prefix(SERVER_ERROR)?.strip_prefix(" (Forbidden)")?;
     let quoted_after = |words: &str| {
         let (_, rest) = message.split_once(words)?;
@@ -200,5 +203,5 @@ fn forbidden<'r>(line: &str, resources: &[&'r Resource]) -> Option<Unlisted<'r>>
             resources.iter().copied().find(|resource| resource.name == name && resource.group == group)?
         }
     };
-    Some(Unlisted { resource, cause: Cause::Forbidden { user: quoted_after("User ") } })
+    Some(UnlistedResource { resource, cause: ListFailure::Forbidden { user: quoted_after("User ") } })
 }

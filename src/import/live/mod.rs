@@ -12,8 +12,8 @@ mod schema;
 use std::sync::atomic::AtomicBool;
 
 use super::message::{Message, Unusable};
-use super::node::Spot;
 use super::read::Files;
+use super::tree::Location;
 use crate::base::Version;
 use kubectl::{Kubectl, Listing};
 pub use resources::GATHER;
@@ -28,7 +28,7 @@ const EVENT_FILTER: &str = "--field-selector=type=Warning,involvedObject.kind=Po
 
 /// Information from a live cluster other than its objects.
 #[derive(Clone, Debug)]
-pub(super) struct Live {
+pub(super) struct LiveClusterInfo {
     pub(super) server_version: ServerVersion,
     /// RBAC manifests that grant the denied kinds.
     cluster_role: Option<String>,
@@ -38,7 +38,7 @@ pub(super) struct Live {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ServerVersion {
     pub(super) version: Version,
-    pub(super) spot: Spot,
+    pub(super) spot: Location,
 }
 
 impl Files {
@@ -50,11 +50,11 @@ impl Files {
 }
 
 /// Adds the cluster's objects to `files`, with a warning for each kind that could not be listed.
-pub(super) fn read(context: &str, files: &mut Files, stop: &AtomicBool) -> Result<(), Message> {
+pub(super) fn read_live_cluster(context: &str, files: &mut Files, stop: &AtomicBool) -> Result<(), Message> {
     let (kubectl, version) = Kubectl::connect(context, stop)?;
     let discovery = kubectl.discover()?;
     let (built_in, custom): (Vec<&Resource>, Vec<&Resource>) =
-        discovery.wanted().partition(|resource| resource.is_built_in());
+        discovery.resources_to_list().partition(|resource| resource.is_built_in());
     let (events, built_in): (Vec<&Resource>, Vec<&Resource>) =
         built_in.into_iter().partition(|resource| resource.kind == "Event");
     let mut listing = Listing::default();
@@ -63,15 +63,16 @@ pub(super) fn read(context: &str, files: &mut Files, stop: &AtomicBool) -> Resul
     custom.chunks(RESOURCES_PER_CALL).try_for_each(|chunk| kubectl.list(chunk, &[], &mut listing))?;
 
     let first = files.documents.len();
-    documents::add(files, listing.lists).map_err(|documents::NotAList| kubectl.unexpected_output("get"))?;
+    documents::add_list_items(files, listing.lists).map_err(|documents::NotAList| kubectl.unexpected_output("get"))?;
     let owners = documents::workload_owners(&files.documents[first..]);
-    let report = denied::report(&listing.unlisted, &owners, || kubectl.openapi());
+    let report = denied::report_unlisted(&listing.unlisted, &owners, || kubectl.fetch_openapi());
     files.messages.extend(report.warnings);
-    files.messages.extend(discovery.unavailable_groups.iter().map(|group| denied::unavailable_group(group)));
+    files.messages.extend(discovery.unavailable_groups.iter().map(|group| denied::unavailable_group_warning(group)));
 
-    let spot = Spot { file: files.names.len() as u32, line: 1 };
-    files.names.push(format!("{}/version", documents::NAME));
-    files.live = Some(Live { server_version: ServerVersion { version, spot }, cluster_role: report.cluster_role });
+    let spot = Location { file: files.names.len() as u32, line: 1 };
+    files.names.push(format!("{}/version", documents::CLUSTER_FILE_NAME));
+    files.live =
+        Some(LiveClusterInfo { server_version: ServerVersion { version, spot }, cluster_role: report.cluster_role });
     Ok(())
 }
 
@@ -82,6 +83,6 @@ pub(super) fn read(context: &str, files: &mut Files, stop: &AtomicBool) -> Resul
 pub fn gather_command(context: &str, stop: &AtomicBool) -> Result<Vec<String>, Unusable> {
     let discovery = Kubectl::connect(context, stop).and_then(|(kubectl, _)| kubectl.discover());
     let discovery = discovery.map_err(|error| Unusable { messages: vec![error] })?;
-    let names = resources::argument(&discovery.wanted().collect::<Vec<_>>());
+    let names = resources::kubectl_get_argument(&discovery.resources_to_list().collect::<Vec<_>>());
     Ok(["kubectl", "--context", context, "get", &names, "-A", "-o", "yaml"].map(str::to_owned).to_vec())
 }

@@ -47,11 +47,11 @@ const ALIAS_GROUPS: [&str; 2] = ["events.k8s.io", "extensions"];
 const SECRET_WORDS: [&str; 6] = ["secret", "credential", "password", "token", "oauth", "kubeconfig"];
 
 /// Endings of custom kinds that hold key material or node bootstrap data.
-const SECRET_ENDINGS: [&str; 6] =
+const SECRET_KIND_SUFFIXES: [&str; 6] =
     ["Key", "KeyPair", "KubeadmConfig", "KubeadmConfigTemplate", "MachineConfig", "ControllerConfig"];
 
 /// Endings of custom kinds with one object per pod, image, scan or job run.
-const REPORT_ENDINGS: [&str; 8] =
+const REPORT_KIND_SUFFIXES: [&str; 8] =
     ["Report", "Metrics", "Event", "Run", "Workflow", "CiliumEndpoint", "CiliumEndpointSlice", "CiliumIdentity"];
 
 /// Groups, with their subgroups, that hold only login state (Dex), measurements, scan results or catalogs.
@@ -98,10 +98,10 @@ impl Resource {
     }
 
     pub(super) fn import_kind(&self) -> Kind {
-        Kind::of(&self.group, &self.kind)
+        Kind::classify(&self.group, &self.kind)
     }
 
-    fn is_wanted(&self) -> bool {
+    fn should_list(&self) -> bool {
         if self.is_built_in() {
             let is_read = built_in_resources!().split(',').any(|name| name == self.name);
             return is_read && !ALIAS_GROUPS.contains(&self.group.as_str());
@@ -112,7 +112,7 @@ impl Resource {
         }
         let name = self.qualified_kind().to_lowercase();
         !(SECRET_WORDS.iter().any(|word| name.contains(word))
-            || SECRET_ENDINGS.iter().chain(&REPORT_ENDINGS).any(|ending| self.kind.ends_with(ending))
+            || SECRET_KIND_SUFFIXES.iter().chain(&REPORT_KIND_SUFFIXES).any(|ending| self.kind.ends_with(ending))
             || is_skipped_group(&self.group))
     }
 }
@@ -123,7 +123,7 @@ fn is_skipped_group(group: &str) -> bool {
 }
 
 /// The argument of `kubectl get` for these resources.
-pub(super) fn argument(resources: &[&Resource]) -> String {
+pub(super) fn kubectl_get_argument(resources: &[&Resource]) -> String {
     resources.iter().map(|resource| resource.qualified_name()).collect::<Vec<_>>().join(",")
 }
 
@@ -145,8 +145,8 @@ impl Discovery {
     }
 
     /// The resources to list, ordered by group and name.
-    pub(super) fn wanted(&self) -> impl Iterator<Item = &Resource> {
-        self.served.iter().filter(|resource| resource.is_wanted())
+    pub(super) fn resources_to_list(&self) -> impl Iterator<Item = &Resource> {
+        self.served.iter().filter(|resource| resource.should_list())
     }
 }
 
@@ -155,22 +155,22 @@ mod tests {
     use super::*;
 
     /// `kubectl api-resources --verbs=list --no-headers` on a Kubernetes 1.34 control plane.
-    const BUILT_IN: &str = include_str!("../../../tests/command/stand_in/api-resources.txt");
+    const BUILT_IN_API_RESOURCES: &str = include_str!("../../../tests/command/stand_in/api-resources.txt");
 
-    fn discovery(rows: &str) -> Discovery {
-        Discovery::parse(&format!("{BUILT_IN}{rows}"), std::iter::empty()).unwrap()
+    fn discovery_with_rows(rows: &str) -> Discovery {
+        Discovery::parse(&format!("{BUILT_IN_API_RESOURCES}{rows}"), std::iter::empty()).unwrap()
     }
 
     #[test]
     fn every_built_in_kind_that_the_import_reads_is_gathered_once() {
-        let all = discovery("");
+        let all = discovery_with_rows("");
         assert!(all.served.len() > 50 && all.served.iter().all(Resource::is_built_in));
         let gathered: Vec<&str> = GATHER.split(' ').nth(2).unwrap().split(',').collect();
         for resource in all.served.iter().filter(|resource| !matches!(resource.import_kind(), Kind::Idle | Kind::Other))
         {
             assert!(gathered.contains(&resource.name.as_str()), "add {} to built_in_resources!", resource.name);
         }
-        let mut listed: Vec<&str> = all.wanted().map(|resource| resource.name.as_str()).collect();
+        let mut listed: Vec<&str> = all.resources_to_list().map(|resource| resource.name.as_str()).collect();
         listed.sort_by_key(|name| gathered.iter().position(|gathered| gathered == name));
         assert_eq!(listed, gathered, "--context and --print-command list the same resources");
         assert!(!gathered.contains(&"secrets"));
@@ -195,8 +195,8 @@ mod tests {
             ("custom.metrics.k8s.io/v1beta2", "MetricValueList", false),
             ("argoproj.io/v1alpha1", "Application", false),
         ] {
-            let all = discovery(&format!("things  th,ts  {api_version}  true  {kind}\n"));
-            assert_eq!(all.wanted().any(|resource| resource.name == "things"), is_listed, "{kind}");
+            let all = discovery_with_rows(&format!("things  th,ts  {api_version}  true  {kind}\n"));
+            assert_eq!(all.resources_to_list().any(|resource| resource.name == "things"), is_listed, "{kind}");
         }
     }
 

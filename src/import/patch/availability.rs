@@ -1,17 +1,17 @@
 //! Changes that keep pods available during a drain: replicas, PodDisruptionBudgets and spreading.
 
-use super::change::{Fields, Topology};
-use super::edit::{Edit, Path};
+use super::change::{FieldValues, Topology};
+use super::edit::{Edit, FieldPath};
 use super::is_live;
-use super::planner::{NewBudget, Obstacle, Planner, Steps, template};
+use super::planner::{ManualReason, NewPdb, PatchPlanner, PlannedEdits, check_template_patchable};
 use super::yaml::{Entry, Yaml};
-use crate::config::selector::{HOSTNAME, ZONE};
-use crate::import::apps::{App, Shape};
-use crate::import::doubts::POLICY_V1_MINOR;
+use crate::config::selector::{HOSTNAME_LABEL, ZONE_LABEL};
+use crate::import::apps::{App, WorkloadKind};
 use crate::import::kinds::Kind;
-use crate::import::node::At;
+use crate::import::lints::POLICY_V1_MINOR;
 use crate::import::objects::Object;
 use crate::import::selector::Selector;
+use crate::import::tree::YamlRef;
 
 /// The first minor version that enables `unhealthyPodEvictionPolicy` by default. Source: KEP-3017.
 const EVICTION_POLICY_MINOR: u16 = 27;
@@ -26,12 +26,12 @@ const SPREAD_LABEL_KEYS_MINOR: u16 = 27;
 /// The first minor version that enables `matchLabelKeys` in pod affinity terms by default. Source: KEP-3633.
 const AFFINITY_LABEL_KEYS_MINOR: u16 = 31;
 
-const BUDGET_REASON: &str = "Limits how many pods a node drain may evict before their replacements are Ready.";
+const PDB_REASON: &str = "Limits how many pods a node drain may evict before their replacements are Ready.";
 const TAINTS_REASON: &str = "Does not count cordoned nodes, which would keep replacement pods Pending.";
 const REVISION_REASON: &str = "Counts only pods of the same revision, so that it also holds after a rolling update.";
 
 /// Returns the paths of an autoscaler's minimum and maximum replica fields.
-fn bounds(autoscaler: &Object<'_>) -> [&'static str; 2] {
+fn replica_bound_paths(autoscaler: &Object<'_>) -> [&'static str; 2] {
     match autoscaler.kind == Kind::ScaledObject {
         true => ["spec.minReplicaCount", "spec.maxReplicaCount"],
         false => ["spec.minReplicas", "spec.maxReplicas"],
@@ -47,51 +47,54 @@ fn revision_label(app: &App<'_>) -> Option<&'static str> {
     }
 }
 
-impl<'a> Planner<'_, 'a> {
+impl<'a> PatchPlanner<'_, 'a> {
     /// Finds the workload's autoscaler. KEDA generates an HPA from its ScaledObject, so a ScaledObject takes
     /// precedence.
-    fn autoscaler(&self, app: &App<'a>) -> Option<Object<'a>> {
+    fn find_autoscaler(&self, app: &App<'a>) -> Option<Object<'a>> {
         let mut all = [Kind::ScaledObject, Kind::Autoscaler]
             .into_iter()
-            .flat_map(|kind| self.objects(kind, app.object.namespace));
+            .flat_map(|kind| self.objects_of_kind(kind, app.object.namespace));
         all.find(|it| it.at.text_at("spec.scaleTargetRef.name") == Some(app.object.name)).copied()
     }
 
     /// Returns an edit that raises the replica count at `path` to `count`, if it is lower or unset.
-    fn raise(&self, object: &Object<'a>, path: &str, count: u64, reason: &str) -> Option<Edit> {
-        (self.current(object).count_at(path) < Some(count)).then(|| Edit::set(Path::new(path), count, reason))
+    fn raise_count(&self, object: &Object<'a>, path: &str, count: u64, reason: &str) -> Option<Edit> {
+        (self.with_planned_edits(object).u64_at(path) < Some(count))
+            .then(|| Edit::set(FieldPath::new(path), count, reason))
     }
 
-    pub(super) fn replicas(&self, app: &App<'a>, count: u64) -> Steps<'a> {
+    pub(super) fn plan_replicas(&self, app: &App<'a>, count: u64) -> PlannedEdits<'a> {
         let reason = "Another replica keeps serving while a pod is evicted.";
-        let Some(autoscaler) = self.autoscaler(app) else {
-            return Steps::of(app.object, self.raise(&app.object, "spec.replicas", count, reason));
+        let Some(autoscaler) = self.find_autoscaler(app) else {
+            return PlannedEdits::of(app.object, self.raise_count(&app.object, "spec.replicas", count, reason));
         };
-        let [min, max] = bounds(&autoscaler);
-        let max =
-            autoscaler.at.get(max).and_then(|_| self.raise(&autoscaler, max, count, "Must not be below the minimum."));
-        let resets = !is_live(&app.object) && app.object.at.count_at("spec.replicas").is_some_and(|it| it < count);
+        let [min, max] = replica_bound_paths(&autoscaler);
+        let max = autoscaler
+            .at
+            .get(max)
+            .and_then(|_| self.raise_count(&autoscaler, max, count, "Must not be below the minimum."));
+        let resets = !is_live(&app.object) && app.object.at.u64_at("spec.replicas").is_some_and(|it| it < count);
         let note = "remove spec.replicas from the manifest. Each `kubectl apply` scales the workload down to it until \
                     the autoscaler reacts.";
-        Steps::of(autoscaler, self.raise(&autoscaler, min, count, reason).into_iter().chain(max))
-            .noting(resets.then_some(note))
+        PlannedEdits::of(autoscaler, self.raise_count(&autoscaler, min, count, reason).into_iter().chain(max))
+            .with_note(resets.then_some(note))
     }
 
-    pub(super) fn max_replicas(&self, app: &App<'a>, count: u64) -> Result<Steps<'a>, Obstacle> {
-        let autoscaler = self.autoscaler(app).ok_or("The autoscaler is not in the input.")?;
-        let [_, max] = bounds(&autoscaler);
-        Ok(Steps::of(autoscaler, self.raise(&autoscaler, max, count, "Leaves room for another replica.")))
+    pub(super) fn plan_max_replicas(&self, app: &App<'a>, count: u64) -> Result<PlannedEdits<'a>, ManualReason> {
+        let autoscaler = self.find_autoscaler(app).ok_or("The autoscaler is not in the input.")?;
+        let [_, max] = replica_bound_paths(&autoscaler);
+        Ok(PlannedEdits::of(autoscaler, self.raise_count(&autoscaler, max, count, "Leaves room for another replica.")))
     }
 
     /// Changes the workload's own PodDisruptionBudget, or adds one. The API server refuses to evict a pod that has two
     /// PDBs.
-    pub(super) fn budget(&self, app: &App<'a>, fields: &Fields) -> Result<Steps<'a>, Obstacle> {
+    pub(super) fn plan_pdb(&self, app: &App<'a>, fields: &FieldValues) -> Result<PlannedEdits<'a>, ManualReason> {
         if let Some(own) = app.budget {
-            return self.change_budget(own, fields);
+            return self.plan_pdb_update(own, fields);
         }
-        let existing = self.objects(Kind::Budget, app.object.namespace);
+        let existing = self.objects_of_kind(Kind::Budget, app.object.namespace);
         let selects = |budget: &&Object<'_>| {
-            let selector = budget.at.get("spec.selector").map(Selector::of);
+            let selector = budget.at.get("spec.selector").map(Selector::from_label_selector);
             selector.is_some_and(|it| it.fits(&app.labels) || app.pods.iter().any(|pod| it.fits(&pod.labels())))
         };
         // An object without a namespace may be deployed to any namespace.
@@ -101,12 +104,12 @@ impl<'a> Planner<'_, 'a> {
         if let Some(shared) = self.budgets.iter().filter(may_meet).find(selects) {
             return Err(format!(
                 "A pod must not have two, so change {} or exclude these pods from it.",
-                shared.title()
+                shared.display_name()
             ));
         }
-        template(app)?;
-        self.supports(fields)?;
-        if app.shape == Shape::DaemonSet {
+        check_template_patchable(app)?;
+        self.check_fields_supported(fields)?;
+        if app.shape == WorkloadKind::DaemonSet {
             return Err("A drain does not evict the pods of a DaemonSet.".to_owned());
         }
         let added = self.new_budgets.iter().filter(|budget| budget.workload.namespace == app.object.namespace);
@@ -119,8 +122,8 @@ impl<'a> Planner<'_, 'a> {
             [app.object.name.to_owned()].into_iter().chain((2..).map(|n| format!("{}-{n}", app.object.name)));
         let name = names.find(is_free).unwrap_or_default();
         let mut spec: Vec<Entry> = fields.iter().map(|(field, value)| Entry::new(field, value.to_yaml())).collect();
-        spec.iter_mut().take(1).for_each(|first| first.comment = BUDGET_REASON.to_owned());
-        spec.push(Entry::new("selector", self.selector(app)?));
+        spec.iter_mut().take(1).for_each(|first| first.comment = PDB_REASON.to_owned());
+        spec.push(Entry::new("selector", self.exclusive_selector(app)?));
         let api = if self.version.at_least(1, POLICY_V1_MINOR) { "policy/v1" } else { "policy/v1beta1" };
         let namespace = app.object.at.text_at("metadata.namespace").map(|it| ("namespace", it.into()));
         let manifest = Yaml::map([
@@ -129,11 +132,18 @@ impl<'a> Planner<'_, 'a> {
             ("metadata", Yaml::map([("name", name.as_str().into())].into_iter().chain(namespace))),
             ("spec", Yaml::Map(spec)),
         ]);
-        Ok(Steps { new_budget: Some(NewBudget { workload: app.object, name, manifest }), ..Steps::default() })
+        Ok(PlannedEdits {
+            new_budget: Some(NewPdb { workload: app.object, name, manifest }),
+            ..PlannedEdits::default()
+        })
     }
 
-    pub(super) fn change_budget(&self, budget: Object<'a>, fields: &Fields) -> Result<Steps<'a>, Obstacle> {
-        self.supports(fields)?;
+    pub(super) fn plan_pdb_update(
+        &self,
+        budget: Object<'a>,
+        fields: &FieldValues,
+    ) -> Result<PlannedEdits<'a>, ManualReason> {
+        self.check_fields_supported(fields)?;
         let mut edits = Vec::new();
         for (field, value) in fields {
             let other = match *field {
@@ -141,32 +151,40 @@ impl<'a> Planner<'_, 'a> {
                 "minAvailable" => Some("spec.maxUnavailable"),
                 _ => None,
             };
-            let reason = other.map_or("Pods that are not Ready must not block a node drain.", |_| BUDGET_REASON);
-            edits.push(Edit::set(Path::new("spec").key(field), value.to_yaml(), reason));
-            edits.extend(other.map(|it| Edit::remove(Path::new(it), "A PodDisruptionBudget can have only one limit.")));
+            let reason = other.map_or("Pods that are not Ready must not block a node drain.", |_| PDB_REASON);
+            edits.push(Edit::set(FieldPath::new("spec").key(field), value.to_yaml(), reason));
+            edits.extend(
+                other.map(|it| Edit::remove(FieldPath::new(it), "A PodDisruptionBudget can have only one limit.")),
+            );
         }
-        Ok(Steps::of(budget, edits))
+        Ok(PlannedEdits::of(budget, edits))
     }
 
     /// Fails if the cluster is too old for one of the fields.
-    fn supports(&self, fields: &Fields) -> Result<(), Obstacle> {
+    fn check_fields_supported(&self, fields: &FieldValues) -> Result<(), ManualReason> {
         let minors = [("unhealthyPodEvictionPolicy", EVICTION_POLICY_MINOR), ("nodeTaintsPolicy", TAINTS_POLICY_MINOR)];
         let mut needed = minors.into_iter().filter(|(name, _)| fields.iter().any(|(field, _)| field == name));
-        needed.try_for_each(|(_, minor)| self.requires(minor))
+        needed.try_for_each(|(_, minor)| self.require_minor_version(minor))
     }
 
-    pub(super) fn requires(&self, minor: u16) -> Result<(), Obstacle> {
+    pub(super) fn require_minor_version(&self, minor: u16) -> Result<(), ManualReason> {
         if self.version.at_least(1, minor) { Ok(()) } else { Err(format!("That needs Kubernetes 1.{minor} or later.")) }
     }
 
     /// Adds a hard topology spread constraint, or tightens the one that the workload has for this topology.
-    pub(super) fn spread(&self, app: &App<'a>, topology: Topology) -> Result<Steps<'a>, Obstacle> {
-        self.requires(SPREAD_MINOR)?;
+    pub(super) fn plan_topology_spread(
+        &self,
+        app: &App<'a>,
+        topology: Topology,
+    ) -> Result<PlannedEdits<'a>, ManualReason> {
+        self.require_minor_version(SPREAD_MINOR)?;
         let (key, reason) = match topology {
             Topology::Hosts => {
-                (HOSTNAME, "Spreads the replicas over nodes, so that one drain does not evict them all.")
+                (HOSTNAME_LABEL, "Spreads the replicas over nodes, so that one drain does not evict them all.")
             }
-            Topology::Zones => (ZONE, "Spreads the replicas over zones, so that they are not all upgraded together."),
+            Topology::Zones => {
+                (ZONE_LABEL, "Spreads the replicas over zones, so that they are not all upgraded together.")
+            }
         };
         let mut fields = vec![
             Entry::new("maxSkew", 1),
@@ -177,45 +195,55 @@ impl<'a> Planner<'_, 'a> {
             fields.push(Entry { comment: TAINTS_REASON.to_owned(), ..Entry::new("nodeTaintsPolicy", "Honor") });
         }
         let revisions = self.match_label_keys(app, SPREAD_LABEL_KEYS_MINOR);
-        let path = Path::pod("topologySpreadConstraints");
+        let path = FieldPath::in_pod_spec("topologySpreadConstraints");
         let same_key = app
             .pod
-            .list("topologySpreadConstraints")
+            .items_at("topologySpreadConstraints")
             .enumerate()
             .filter(|(_, it)| it.text_at("topologyKey") == Some(key));
-        let is_own =
-            |it: At<'_>| it.key("labelSelector").is_some_and(|selector| Selector::of(selector).fits(&app.labels));
+        let is_own = |it: YamlRef<'_>| {
+            it.field("labelSelector").is_some_and(|selector| Selector::from_label_selector(selector).fits(&app.labels))
+        };
         // The API server allows one hard constraint for each topology key.
-        let edits = match same_key.clone().find(|(_, it)| is_hard(*it)).or(same_key.clone().find(|(_, it)| is_own(*it)))
+        let edits = match same_key
+            .clone()
+            .find(|(_, it)| is_hard_constraint(*it))
+            .or(same_key.clone().find(|(_, it)| is_own(*it)))
         {
             Some((_, foreign)) if !is_own(foreign) => {
                 return Err(format!("Correct the labelSelector of its constraint for {key}, which counts other pods."));
             }
             Some((index, own)) => {
-                fields.extend(revisions.filter(|_| own.key("matchLabelKeys").is_none()));
+                fields.extend(revisions.filter(|_| own.field("matchLabelKeys").is_none()));
                 let edit = |Entry { key, value, comment }| {
                     Edit::set(path.index(index).key(&key), value, if comment.is_empty() { reason } else { &comment })
                 };
                 fields.into_iter().map(edit).collect()
             }
             None => {
-                fields.push(Entry::new("labelSelector", self.selector(app)?));
+                fields.push(Entry::new("labelSelector", self.exclusive_selector(app)?));
                 fields.extend(revisions);
-                vec![Edit::append(self.current(&app.object), path, Yaml::Map(fields), reason)]
+                vec![Edit::append(self.with_planned_edits(&app.object), path, Yaml::Map(fields), reason)]
             }
         };
         let note = "before Kubernetes 1.26, a topology spread constraint counts cordoned and tainted nodes, which can \
                     keep pods Pending.";
-        Ok(Steps::of(app.object, edits).noting((!self.version.at_least(1, TAINTS_POLICY_MINOR)).then_some(note)))
+        Ok(PlannedEdits::of(app.object, edits)
+            .with_note((!self.version.at_least(1, TAINTS_POLICY_MINOR)).then_some(note)))
     }
 
     /// Sets fields of all hard topology spread constraints.
-    pub(super) fn spread_fields(&self, app: &App<'a>, fields: &Fields) -> Result<Steps<'a>, Obstacle> {
-        self.supports(fields)?;
-        let path = Path::pod("topologySpreadConstraints");
-        let constraints = path.find(self.current(&app.object)).into_iter().flat_map(At::items).enumerate();
+    pub(super) fn plan_spread_fields(
+        &self,
+        app: &App<'a>,
+        fields: &FieldValues,
+    ) -> Result<PlannedEdits<'a>, ManualReason> {
+        self.check_fields_supported(fields)?;
+        let path = FieldPath::in_pod_spec("topologySpreadConstraints");
+        let constraints =
+            path.find(self.with_planned_edits(&app.object)).into_iter().flat_map(YamlRef::items).enumerate();
         let mut edits = Vec::new();
-        for (index, _) in constraints.filter(|(_, it)| is_hard(*it)) {
+        for (index, _) in constraints.filter(|(_, it)| is_hard_constraint(*it)) {
             for (field, value) in fields {
                 let reason = if *field == "maxSkew" {
                     "Lets replacement pods be scheduled during a drain."
@@ -227,35 +255,40 @@ impl<'a> Planner<'_, 'a> {
         }
         match edits.is_empty() {
             true => Err("The pod template has no constraint with DoNotSchedule.".to_owned()),
-            false => Ok(Steps::of(app.object, edits)),
+            false => Ok(PlannedEdits::of(app.object, edits)),
         }
     }
 
-    pub(super) fn one_per_host(&self, app: &App<'a>) -> Result<Steps<'a>, Obstacle> {
-        let mut term = vec![Entry::new("topologyKey", HOSTNAME), Entry::new("labelSelector", self.selector(app)?)];
+    pub(super) fn plan_host_anti_affinity(&self, app: &App<'a>) -> Result<PlannedEdits<'a>, ManualReason> {
+        let mut term =
+            vec![Entry::new("topologyKey", HOSTNAME_LABEL), Entry::new("labelSelector", self.exclusive_selector(app)?)];
         let revisions = self.match_label_keys(app, AFFINITY_LABEL_KEYS_MINOR);
         let note = (revisions.is_none() && revision_label(app).is_some())
             .then_some("with this podAntiAffinity, a rolling update needs a spare node or maxUnavailable above 0.");
         term.extend(revisions.map(|it| Entry { comment: "A rolling update needs no spare node.".to_owned(), ..it }));
-        let path = Path::pod("affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution");
+        let path = FieldPath::in_pod_spec("affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution");
         let reason = "Keeps the replicas on different nodes, so that a drain evicts only one.";
-        Ok(Steps::of(app.object, [Edit::append(self.current(&app.object), path, Yaml::Map(term), reason)]).noting(note))
+        Ok(PlannedEdits::of(
+            app.object,
+            [Edit::append(self.with_planned_edits(&app.object), path, Yaml::Map(term), reason)],
+        )
+        .with_note(note))
     }
 
     fn match_label_keys(&self, app: &App<'a>, minor: u16) -> Option<Entry> {
         let label = revision_label(app).filter(|_| self.version.at_least(1, minor))?;
-        Some(Entry { comment: REVISION_REASON.to_owned(), ..Entry::new("matchLabelKeys", Yaml::texts([label])) })
+        Some(Entry { comment: REVISION_REASON.to_owned(), ..Entry::new("matchLabelKeys", Yaml::string_list([label])) })
     }
 
-    pub(super) fn allow_disruption(&self, app: &App<'a>) -> Steps<'a> {
-        let path = Path::new("spec.template.metadata.annotations").key("karpenter.sh/do-not-disrupt");
-        Steps::of(
+    pub(super) fn plan_allow_disruption(&self, app: &App<'a>) -> PlannedEdits<'a> {
+        let path = FieldPath::new("spec.template.metadata.annotations").key("karpenter.sh/do-not-disrupt");
+        PlannedEdits::of(
             app.object,
             [Edit::remove(path, "Karpenter does not replace a node that runs a pod with this annotation.")],
         )
     }
 }
 
-fn is_hard(constraint: At<'_>) -> bool {
+fn is_hard_constraint(constraint: YamlRef<'_>) -> bool {
     constraint.text_at("whenUnsatisfiable") != Some("ScheduleAnyway")
 }

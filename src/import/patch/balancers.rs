@@ -3,19 +3,20 @@
 use std::collections::BTreeSet;
 
 use super::change::BalancerChange;
-use super::edit::{Edit, Path};
-use super::planner::{Obstacle, Planner, Steps, Subject};
+use super::edit::{Edit, FieldPath};
+use super::planner::{ManualReason, PatchPlanner, PlannedEdits, WorkloadWithServices};
 use crate::import::apps::balancers::{
-    ALB, ALB_CHECKS, AWS, AWS_CHECKS, AZURE, GATE_LABELS, GOOGLE_CHECKS, backend_config,
+    ALB_HEALTH_CHECKS, ALB_PREFIX, AWS_HEALTH_CHECKS, AWS_PREFIX, AZURE_PREFIX, GOOGLE_HEALTH_CHECKS,
+    READINESS_GATE_LABELS, backend_config,
 };
 use crate::import::apps::routes::collect_backends;
 use crate::import::kinds::Kind;
 use crate::import::objects::Object;
-use crate::import::sheet::Origin;
+use crate::import::tables::Origin;
 
 const DRAINING_REASON: &str = "Lets requests in flight finish when the load balancer removes a target.";
-const CHECK_REASON: &str = "Changes how quickly the load balancer notices that a target has started or stopped.";
-const NO_SETTING: &str = "The input has no field for that, so configure it at your cloud provider.";
+const HEALTH_CHECK_REASON: &str = "Changes how quickly the load balancer notices that a target has started or stopped.";
+const NO_SUCH_FIELD_MESSAGE: &str = "The input has no field for that, so configure it at your cloud provider.";
 
 /// A Service behind a load balancer, and the Ingress that creates the load balancer, if any.
 #[derive(Clone, Copy)]
@@ -24,18 +25,22 @@ struct Backend<'a> {
     ingress: Option<Object<'a>>,
 }
 
-fn annotation(prefix: &str, name: &str) -> Path {
-    Path::new("metadata.annotations").key(&format!("{prefix}{name}"))
+fn annotation_path(prefix: &str, name: &str) -> FieldPath {
+    FieldPath::new("metadata.annotations").key(&format!("{prefix}{name}"))
 }
 
-impl<'a> Planner<'_, 'a> {
-    pub(super) fn balancer(&self, subject: &Subject<'_, 'a>, change: &BalancerChange) -> Result<Steps<'a>, Obstacle> {
+impl<'a> PatchPlanner<'_, 'a> {
+    pub(super) fn plan_load_balancer(
+        &self,
+        subject: &WorkloadWithServices<'_, 'a>,
+        change: &BalancerChange,
+    ) -> Result<PlannedEdits<'a>, ManualReason> {
         let row = subject.app.table.rows.iter().find(|row| row.key == "load_balancer.preset");
         let preset = row.map_or("", |row| row.value.trim_matches('"'));
         match change {
-            BalancerChange::TrafficPolicy(policy) => return traffic_policy(subject, policy),
+            BalancerChange::TrafficPolicy(policy) => return plan_traffic_policy(subject, policy),
             BalancerChange::ReadinessGate if matches!(preset, "nlb-ip" | "alb-ip") => {
-                return self.readiness_gate(subject);
+                return self.plan_readiness_gate(subject);
             }
             BalancerChange::PodTargets => {
                 return Err("That replaces the load balancer or its target groups, so plan it separately.".to_owned());
@@ -46,33 +51,37 @@ impl<'a> Planner<'_, 'a> {
             | BalancerChange::KeepUnhealthy
             | BalancerChange::HealthCheck { .. } => {}
         }
-        let mut steps = Steps::default();
-        for backend in self.backends(subject, matches!(preset, "alb" | "alb-ip" | "google-http")) {
-            let on_service = |edits: Option<Vec<Edit>>| Some(Steps::of(backend.service, edits?));
+        let mut steps = PlannedEdits::default();
+        for backend in self.load_balanced_services(subject, matches!(preset, "alb" | "alb-ip" | "google-http")) {
+            let on_service = |edits: Option<Vec<Edit>>| Some(PlannedEdits::of(backend.service, edits?));
             let planned = match preset {
-                "elb-classic" => on_service(classic_elb(change)),
-                "nlb" | "nlb-local" | "nlb-ip" | "alb" | "alb-ip" => on_service(self.target_group(backend, change)),
-                "azure" => on_service(azure(change)),
-                "google-http" => Some(self.google(backend, change)?),
+                "elb-classic" => on_service(classic_elb_edits(change)),
+                "nlb" | "nlb-local" | "nlb-ip" | "alb" | "alb-ip" => {
+                    on_service(self.target_group_edits(backend, change))
+                }
+                "azure" => on_service(azure_probe_edits(change)),
+                "google-http" => Some(self.plan_backend_config(backend, change)?),
                 _ => None,
             };
-            steps.edits.extend(planned.ok_or(NO_SETTING)?.edits);
+            steps.edits.extend(planned.ok_or(NO_SUCH_FIELD_MESSAGE)?.edits);
         }
-        if steps.edits.is_empty() { Err(NO_SETTING.to_owned()) } else { Ok(steps) }
+        if steps.edits.is_empty() { Err(NO_SUCH_FIELD_MESSAGE.to_owned()) } else { Ok(steps) }
     }
 
     /// The workload's Services behind the load balancer that the scenario simulates.
-    fn backends(&self, subject: &Subject<'_, 'a>, of_ingress: bool) -> Vec<Backend<'a>> {
+    fn load_balanced_services(&self, subject: &WorkloadWithServices<'_, 'a>, of_ingress: bool) -> Vec<Backend<'a>> {
         let services = subject.services.iter();
         if !of_ingress {
-            let exposed = services.filter(|service| service.kind() == "LoadBalancer");
+            let exposed = services.filter(|service| service.service_type() == "LoadBalancer");
             return exposed.map(|service| Backend { service: service.object, ingress: None }).collect();
         }
         let origin = subject.app.table.rows.iter().find(|row| row.key == "service").map(|row| &row.origin);
         let mut backends = Vec::new();
-        for ingress in self.objects(Kind::Ingress, subject.app.object.namespace) {
+        for ingress in self.objects_of_kind(Kind::Ingress, subject.app.object.namespace) {
             let mut names = BTreeSet::new();
-            if let Some(spec) = ingress.at.key("spec").filter(|_| origin == Some(&Origin::Taken(ingress.at.spot()))) {
+            if let Some(spec) =
+                ingress.at.field("spec").filter(|_| origin == Some(&Origin::Taken(ingress.at.location())))
+            {
                 collect_backends(spec, ingress.namespace, &mut names);
             }
             let routed = services.clone().filter(|it| names.contains(&(it.object.namespace, it.object.name)));
@@ -82,11 +91,20 @@ impl<'a> Planner<'_, 'a> {
     }
 
     /// Configures an NLB, or an ALB. An annotation on the Service overrides the Ingress's for this backend only.
-    fn target_group(&self, Backend { service, ingress }: Backend<'a>, change: &BalancerChange) -> Option<Vec<Edit>> {
-        let (prefix, checks) = if ingress.is_some() { (ALB, ALB_CHECKS) } else { (AWS, AWS_CHECKS) };
+    fn target_group_edits(
+        &self,
+        Backend { service, ingress }: Backend<'a>,
+        change: &BalancerChange,
+    ) -> Option<Vec<Edit>> {
+        let (prefix, checks) =
+            if ingress.is_some() { (ALB_PREFIX, ALB_HEALTH_CHECKS) } else { (AWS_PREFIX, AWS_HEALTH_CHECKS) };
         let (name, value) = match change {
             BalancerChange::HealthCheck { index, value } => {
-                return Some(vec![Edit::set(annotation(prefix, checks[*index]), value.to_string(), CHECK_REASON)]);
+                return Some(vec![Edit::set(
+                    annotation_path(prefix, checks[*index]),
+                    value.to_string(),
+                    HEALTH_CHECK_REASON,
+                )]);
             }
             BalancerChange::Draining(seconds) => ("deregistration_delay.timeout_seconds", seconds.to_string()),
             BalancerChange::CutDeregistered(cut) if ingress.is_none() => {
@@ -102,66 +120,76 @@ impl<'a> Planner<'_, 'a> {
             | BalancerChange::PodTargets => return None,
         };
         // Type `nlb` selects the cloud provider's own controller, which does not set these attributes.
-        let is_legacy = service.annotation(&format!("{AWS}type")) == Some("nlb");
+        let is_legacy = service.annotation(&format!("{AWS_PREFIX}type")) == Some("nlb");
         if is_legacy && ingress.is_none() && service.at.get("spec.loadBalancerClass").is_none() {
             return None;
         }
-        let path = annotation(prefix, "target-group-attributes");
-        let existing = path.find(self.current(&service)).or_else(|| path.find(ingress?.at)).and_then(|at| at.text());
+        let path = annotation_path(prefix, "target-group-attributes");
+        let existing =
+            path.find(self.with_planned_edits(&service)).or_else(|| path.find(ingress?.at)).and_then(|at| at.text());
         let others = existing.unwrap_or_default().split(',').map(str::trim);
         let others = others.filter(|it| it.split_once('=').is_some_and(|(key, _)| key.trim() != name));
         let attributes: Vec<String> = others.map(str::to_owned).chain([format!("{name}={value}")]).collect();
         Some(vec![Edit::set(path, attributes.join(","), DRAINING_REASON)])
     }
 
-    fn google(&self, backend: Backend<'a>, change: &BalancerChange) -> Result<Steps<'a>, Obstacle> {
+    fn plan_backend_config(
+        &self,
+        backend: Backend<'a>,
+        change: &BalancerChange,
+    ) -> Result<PlannedEdits<'a>, ManualReason> {
         let (field, value, reason) = match change {
             BalancerChange::Draining(seconds) => {
                 ("connectionDraining.drainingTimeoutSec".to_owned(), *seconds, DRAINING_REASON)
             }
             BalancerChange::HealthCheck { index, value } => {
-                (format!("healthCheck.{}", GOOGLE_CHECKS[*index]), *value, CHECK_REASON)
+                (format!("healthCheck.{}", GOOGLE_HEALTH_CHECKS[*index]), *value, HEALTH_CHECK_REASON)
             }
             BalancerChange::CutDeregistered(_)
             | BalancerChange::KeepUnhealthy
             | BalancerChange::TrafficPolicy(_)
             | BalancerChange::ReadinessGate
-            | BalancerChange::PodTargets => return Err(NO_SETTING.to_owned()),
+            | BalancerChange::PodTargets => return Err(NO_SUCH_FIELD_MESSAGE.to_owned()),
         };
         let config = backend_config(&backend.service, self.input.lookup).ok_or_else(|| {
-            let service = backend.service.title();
+            let service = backend.service.display_name();
             format!("Set spec.{field} in a BackendConfig, and name it in the annotation cloud.google.com/backend-config of {service}.")
         })?;
-        Ok(Steps::of(config, [Edit::set(Path::new("spec").join(&field), value, reason)]))
+        Ok(PlannedEdits::of(config, [Edit::set(FieldPath::new("spec").join(&field), value, reason)]))
     }
 
     /// Labels the workload's Namespace to enable AWS readiness gates. A patch never adds the Namespace, because
     /// deleting the kustomization would then delete everything in the Namespace.
-    fn readiness_gate(&self, subject: &Subject<'_, 'a>) -> Result<Steps<'a>, Obstacle> {
-        let (workload, [controller_label, auto_mode_label]) = (subject.app.object, GATE_LABELS);
+    fn plan_readiness_gate(&self, subject: &WorkloadWithServices<'_, 'a>) -> Result<PlannedEdits<'a>, ManualReason> {
+        let (workload, [controller_label, auto_mode_label]) = (subject.app.object, READINESS_GATE_LABELS);
         let is_auto_mode = |object: &Object<'_>| {
             let class = object.at.text_at("spec.loadBalancerClass").or(object.at.text_at("spec.controller"));
             class.is_some_and(|class| class.starts_with("eks.amazonaws.com/"))
                 || object.labels().contains(&("eks.amazonaws.com/compute-type", "auto"))
         };
-        let cluster = [Kind::Node, Kind::Routing].into_iter().flat_map(|kind| self.objects(kind, "default"));
+        let cluster = [Kind::Node, Kind::Routing].into_iter().flat_map(|kind| self.objects_of_kind(kind, "default"));
         let mut evidence = subject.services.iter().map(|service| &service.object).chain(cluster);
         let label = if evidence.any(is_auto_mode) { auto_mode_label } else { controller_label };
-        let namespace = self.objects(Kind::Namespace, "default").iter().find(|it| it.name == workload.namespace);
+        let namespace =
+            self.objects_of_kind(Kind::Namespace, "default").iter().find(|it| it.name == workload.namespace);
         let namespace = namespace.ok_or_else(|| {
             let name = workload.at.text_at("metadata.namespace").unwrap_or("NAMESPACE");
             format!("Run `kubectl label namespace {name} {label}=enabled`, and then restart the pods.")
         })?;
         let reason = "A new pod becomes Ready only once the load balancer sends requests to it.";
-        let steps = Steps::of(*namespace, [Edit::set(Path::new("metadata.labels").key(label), "enabled", reason)]);
-        Ok(steps.noting(Some("only pods that are created after the Namespace is labeled get a readiness gate.")))
+        let steps =
+            PlannedEdits::of(*namespace, [Edit::set(FieldPath::new("metadata.labels").key(label), "enabled", reason)]);
+        Ok(steps.with_note(Some("only pods that are created after the Namespace is labeled get a readiness gate.")))
     }
 }
 
-fn traffic_policy<'a>(subject: &Subject<'_, 'a>, policy: &str) -> Result<Steps<'a>, Obstacle> {
+fn plan_traffic_policy<'a>(
+    subject: &WorkloadWithServices<'_, 'a>,
+    policy: &str,
+) -> Result<PlannedEdits<'a>, ManualReason> {
     let is_cluster = policy == "Cluster";
-    let mut steps = Steps::default();
-    for service in subject.services.iter().filter(|service| service.kind() != "ClusterIP") {
+    let mut steps = PlannedEdits::default();
+    for service in subject.services.iter().filter(|service| service.service_type() != "ClusterIP") {
         if service.object.at.text_at("spec.externalTrafficPolicy").unwrap_or("Cluster") == policy {
             continue;
         }
@@ -169,28 +197,30 @@ fn traffic_policy<'a>(subject: &Subject<'_, 'a>, policy: &str) -> Result<Steps<'
             true => "Lets every node forward requests, even one whose own pod was evicted.",
             false => "Sends requests only to nodes that run one of the pods.",
         };
-        steps.edits.push((service.object, Edit::set(Path::new("spec.externalTrafficPolicy"), policy, reason)));
-        let port = Edit::remove(Path::new("spec.healthCheckNodePort"), "Valid only with the policy Local.");
+        steps.edits.push((service.object, Edit::set(FieldPath::new("spec.externalTrafficPolicy"), policy, reason)));
+        let port = Edit::remove(FieldPath::new("spec.healthCheckNodePort"), "Valid only with the policy Local.");
         steps.edits.push((service.object, port));
     }
     match steps.edits.is_empty() {
         true => Err("The input contains no Service of type LoadBalancer or NodePort with another policy.".to_owned()),
         false => Ok(steps
-            .noting(is_cluster.then_some("with externalTrafficPolicy Cluster, the pods no longer see client IPs."))),
+            .with_note(is_cluster.then_some("with externalTrafficPolicy Cluster, the pods no longer see client IPs."))),
     }
 }
 
-fn classic_elb(change: &BalancerChange) -> Option<Vec<Edit>> {
-    let enable = Edit::set(annotation(AWS, "connection-draining-enabled"), "true", DRAINING_REASON);
+fn classic_elb_edits(change: &BalancerChange) -> Option<Vec<Edit>> {
+    let enable = Edit::set(annotation_path(AWS_PREFIX, "connection-draining-enabled"), "true", DRAINING_REASON);
     match change {
         BalancerChange::Draining(seconds) => Some(vec![
             enable,
-            Edit::set(annotation(AWS, "connection-draining-timeout"), seconds.to_string(), "In seconds."),
+            Edit::set(annotation_path(AWS_PREFIX, "connection-draining-timeout"), seconds.to_string(), "In seconds."),
         ]),
         BalancerChange::KeepUnhealthy => Some(vec![enable]),
-        BalancerChange::HealthCheck { index, value } => {
-            Some(vec![Edit::set(annotation(AWS, AWS_CHECKS[*index]), value.to_string(), CHECK_REASON)])
-        }
+        BalancerChange::HealthCheck { index, value } => Some(vec![Edit::set(
+            annotation_path(AWS_PREFIX, AWS_HEALTH_CHECKS[*index]),
+            value.to_string(),
+            HEALTH_CHECK_REASON,
+        )]),
         BalancerChange::CutDeregistered(_)
         | BalancerChange::TrafficPolicy(_)
         | BalancerChange::ReadinessGate
@@ -199,9 +229,13 @@ fn classic_elb(change: &BalancerChange) -> Option<Vec<Edit>> {
 }
 
 /// Edits the health probe annotations of an Azure load balancer, which has no timeout and only one threshold.
-fn azure(change: &BalancerChange) -> Option<Vec<Edit>> {
-    const CHECKS: [Option<&str>; 4] =
+fn azure_probe_edits(change: &BalancerChange) -> Option<Vec<Edit>> {
+    const PROBE_ANNOTATIONS: [Option<&str>; 4] =
         [Some("health-probe-interval"), None, Some("health-probe-num-of-probe"), Some("health-probe-num-of-probe")];
     let BalancerChange::HealthCheck { index, value } = change else { return None };
-    Some(vec![Edit::set(annotation(AZURE, CHECKS[*index]?), value.to_string(), CHECK_REASON)])
+    Some(vec![Edit::set(
+        annotation_path(AZURE_PREFIX, PROBE_ANNOTATIONS[*index]?),
+        value.to_string(),
+        HEALTH_CHECK_REASON,
+    )])
 }

@@ -7,7 +7,7 @@ use crate::config::quantity::span;
 
 /// A new value for a key of an imported scenario.
 #[derive(Clone, Debug)]
-pub(crate) struct Request {
+pub(crate) struct ChangeRequest {
     /// The dotted key, such as `app.web.pre_stop`.
     pub(crate) path: String,
     /// The new value, formatted as TOML.
@@ -20,19 +20,19 @@ pub(crate) struct Request {
 pub(super) enum Change {
     Replicas(u64),
     MaxReplicas(u64),
-    Budget(Fields),
+    Budget(FieldValues),
     Grace(u64),
     PreStop(u64),
     /// Changes the preStop handler type, which is chosen by Kubernetes version.
     PreStopKind,
     /// Adds a readiness probe, or sets these timing fields on the existing one.
-    Readiness(Fields),
+    Readiness(FieldValues),
     /// Adds a startup probe, or sets these timing fields on the existing one.
-    Startup(Fields),
+    Startup(FieldValues),
     Spread(Topology),
     OnePerHost,
     /// Sets fields of the workload's topology spread constraints.
-    SpreadField(Fields),
+    SpreadField(FieldValues),
     NativeSidecar,
     SidecarDrain(u64),
     AllowDisruption,
@@ -40,7 +40,7 @@ pub(super) enum Change {
 }
 
 /// Fields of a Kubernetes object with their new values.
-pub(super) type Fields = Vec<(&'static str, Scalar)>;
+pub(super) type FieldValues = Vec<(&'static str, Scalar)>;
 
 /// A number, or text such as a percentage.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -51,7 +51,7 @@ pub(super) enum Scalar {
 
 impl Scalar {
     fn of(value: &Value) -> Option<Scalar> {
-        count(value).map(Scalar::Number).or_else(|| Some(Scalar::Text(value.as_str()?.to_owned())))
+        as_u64(value).map(Scalar::Number).or_else(|| Some(Scalar::Text(value.as_str()?.to_owned())))
     }
 
     pub(super) fn to_yaml(&self) -> Yaml {
@@ -85,12 +85,12 @@ pub(super) enum BalancerChange {
     PodTargets,
 }
 
-fn count(value: &Value) -> Option<u64> {
+fn as_u64(value: &Value) -> Option<u64> {
     u64::try_from(value.as_integer()?).ok()
 }
 
 /// Parses a duration and rounds it up, because Kubernetes fields take whole seconds.
-fn seconds(value: &Value) -> Option<u64> {
+fn ceil_seconds(value: &Value) -> Option<u64> {
     Some(span(value.as_str()?).ok()?.as_nanos().div_ceil(1_000_000_000))
 }
 
@@ -100,12 +100,12 @@ impl Change {
         let value = format!("value = {value}").parse::<Table>().ok()?.remove("value")?;
         let only = |key: &str| Table::from_iter([(key.to_owned(), value.clone())]);
         Some(match key.split_once('.').unwrap_or((key, "")) {
-            ("replicas", "") | ("hpa", "min") => Change::Replicas(count(&value)?),
-            ("hpa", "max") => Change::MaxReplicas(count(&value)?),
-            ("pdb", "") => Change::Budget(budget_fields(value.as_table()?)?),
-            ("pdb", key) => Change::Budget(budget_fields(&only(key))?),
-            ("grace", "") => Change::Grace(seconds(&value)?),
-            ("pre_stop", "") => Change::PreStop(seconds(&value).filter(|seconds| *seconds > 0)?),
+            ("replicas", "") | ("hpa", "min") => Change::Replicas(as_u64(&value)?),
+            ("hpa", "max") => Change::MaxReplicas(as_u64(&value)?),
+            ("pdb", "") => Change::Budget(pdb_fields(value.as_table()?)?),
+            ("pdb", key) => Change::Budget(pdb_fields(&only(key))?),
+            ("grace", "") => Change::Grace(ceil_seconds(&value)?),
+            ("pre_stop", "") => Change::PreStop(ceil_seconds(&value).filter(|seconds| *seconds > 0)?),
             ("pre_stop_kind", "") => Change::PreStopKind,
             ("readiness", "") => Change::Readiness(probe_fields(value.as_table()?)?),
             ("readiness", key) => Change::Readiness(probe_fields(&only(key))?),
@@ -116,7 +116,7 @@ impl Change {
             ("max_skew", "") => Change::SpreadField(vec![("maxSkew", Scalar::of(&value)?)]),
             ("node_taints_policy", "") => Change::SpreadField(vec![("nodeTaintsPolicy", Scalar::of(&value)?)]),
             ("sidecar", "native") if value.as_bool()? => Change::NativeSidecar,
-            ("sidecar", "pre_stop") => Change::SidecarDrain(seconds(&value)?),
+            ("sidecar", "pre_stop") => Change::SidecarDrain(ceil_seconds(&value)?),
             ("do_not_disrupt", "") if !value.as_bool()? => Change::AllowDisruption,
             ("load_balancer", key) => Change::Balancer(BalancerChange::of(key, &value)?),
             _ => return None,
@@ -124,21 +124,25 @@ impl Change {
     }
 
     /// The change as an instruction to the owner of the workload.
-    pub(super) fn action(&self) -> String {
+    pub(super) fn instruction(&self) -> String {
         match self {
             Change::Replicas(count) => format!("run at least {count} replicas"),
             Change::MaxReplicas(count) => format!("let the autoscaler scale up to {count} replicas"),
-            Change::Budget(fields) => format!("give the pods a PodDisruptionBudget with {}", assignments(fields)),
+            Change::Budget(fields) => {
+                format!("give the pods a PodDisruptionBudget with {}", format_assignments(fields))
+            }
             Change::Grace(seconds) => format!("set terminationGracePeriodSeconds: {seconds}"),
             Change::PreStop(seconds) => format!("make the preStop hook sleep for {seconds} s before the server stops"),
             Change::PreStopKind => "use the `sleep` action in the preStop hook (Kubernetes 1.30 or later)".to_owned(),
             Change::Readiness(fields) if fields.is_empty() => "add a readinessProbe to the server".to_owned(),
-            Change::Readiness(fields) => format!("give the server a readinessProbe with {}", assignments(fields)),
-            Change::Startup(fields) => format!("give the server a startupProbe with {}", assignments(fields)),
+            Change::Readiness(fields) => {
+                format!("give the server a readinessProbe with {}", format_assignments(fields))
+            }
+            Change::Startup(fields) => format!("give the server a startupProbe with {}", format_assignments(fields)),
             Change::Spread(Topology::Hosts) => "spread the pods over nodes with topologySpreadConstraints".to_owned(),
             Change::Spread(Topology::Zones) => "spread the pods over zones with topologySpreadConstraints".to_owned(),
             Change::OnePerHost => "keep the pods on different nodes with a required podAntiAffinity".to_owned(),
-            Change::SpreadField(fields) => format!("set {} in topologySpreadConstraints", assignments(fields)),
+            Change::SpreadField(fields) => format!("set {} in topologySpreadConstraints", format_assignments(fields)),
             Change::NativeSidecar => {
                 "run the proxy as a native sidecar (in initContainers, with restartPolicy: Always)".to_owned()
             }
@@ -146,7 +150,7 @@ impl Change {
                 format!("keep the proxy running for {seconds} s after the pod starts to terminate")
             }
             Change::AllowDisruption => "remove the pod annotation karpenter.sh/do-not-disrupt".to_owned(),
-            Change::Balancer(change) => change.action(),
+            Change::Balancer(change) => change.instruction(),
         }
     }
 }
@@ -155,7 +159,7 @@ impl BalancerChange {
     fn of(key: &str, value: &Value) -> Option<BalancerChange> {
         Some(match key {
             "external_traffic_policy" => BalancerChange::TrafficPolicy(value.as_str()?.to_owned()),
-            "draining" => BalancerChange::Draining(seconds(value)?),
+            "draining" => BalancerChange::Draining(ceil_seconds(value)?),
             "on_deregistered" => BalancerChange::CutDeregistered(value.as_str()? == "cut"),
             "on_down" if value.as_str()? == "keep" => BalancerChange::KeepUnhealthy,
             "readiness_gate" if value.as_bool()? => BalancerChange::ReadinessGate,
@@ -163,13 +167,13 @@ impl BalancerChange {
             "preset" if value.as_str()?.ends_with("-ip") => BalancerChange::PodTargets,
             _ => BalancerChange::HealthCheck {
                 index: crate::import::apps::balancers::CHECK_KEYS.iter().position(|known| *known == key)?,
-                value: count(value).or_else(|| seconds(value))?,
+                value: as_u64(value).or_else(|| ceil_seconds(value))?,
             },
         })
     }
 
-    fn action(&self) -> String {
-        const CHECKS: [(&str, &str); 4] =
+    fn instruction(&self) -> String {
+        const HEALTH_CHECK_LABELS: [(&str, &str); 4] =
             [("interval", " s"), ("timeout", " s"), ("unhealthy threshold", ""), ("healthy threshold", "")];
         match self {
             BalancerChange::TrafficPolicy(policy) => format!("set externalTrafficPolicy: {policy} on its Service"),
@@ -185,7 +189,7 @@ impl BalancerChange {
             BalancerChange::KeepUnhealthy => "make its load balancer keep connections to unhealthy targets".to_owned(),
             BalancerChange::ReadinessGate => "enable the pod readiness gates of its load balancer".to_owned(),
             BalancerChange::HealthCheck { index, value } => {
-                let (name, unit) = CHECKS[*index];
+                let (name, unit) = HEALTH_CHECK_LABELS[*index];
                 format!("set the health check {name} of its load balancer to {value}{unit}")
             }
             BalancerChange::PodTargets => "make its load balancer send requests to pods (target type `ip`)".to_owned(),
@@ -193,7 +197,7 @@ impl BalancerChange {
     }
 }
 
-fn budget_fields(table: &Table) -> Option<Fields> {
+fn pdb_fields(table: &Table) -> Option<FieldValues> {
     let field = |(key, value): (&String, &Value)| {
         let name = match key.as_str() {
             "max_unavailable" => "maxUnavailable",
@@ -206,7 +210,7 @@ fn budget_fields(table: &Table) -> Option<Fields> {
     table.iter().map(field).collect()
 }
 
-fn probe_fields(table: &Table) -> Option<Fields> {
+fn probe_fields(table: &Table) -> Option<FieldValues> {
     let field = |(key, value): (&String, &Value)| {
         let name = match key.as_str() {
             "initial_delay" => "initialDelaySeconds",
@@ -216,12 +220,12 @@ fn probe_fields(table: &Table) -> Option<Fields> {
             "failure_threshold" => "failureThreshold",
             _ => return None,
         };
-        Some((name, Scalar::Number(count(value).or_else(|| seconds(value))?)))
+        Some((name, Scalar::Number(as_u64(value).or_else(|| ceil_seconds(value))?)))
     };
     table.iter().map(field).collect()
 }
 
-fn assignments(fields: &Fields) -> String {
+fn format_assignments(fields: &FieldValues) -> String {
     let assignment = |(name, value): &(&str, Scalar)| match value {
         Scalar::Number(number) => format!("{name}: {number}"),
         Scalar::Text(text) => format!("{name}: {text}"),

@@ -15,26 +15,26 @@ mod yaml;
 use std::collections::BTreeMap;
 
 use super::apps::App;
-use super::apps::lookup::Lookup;
+use super::apps::lookup::ObjectIndex;
 use super::apps::services::Service;
 use super::message::Unusable;
-use super::node::{At, Node, Value};
-use super::objects::{Flattened, Object};
+use super::objects::{FlattenedObjects, Object};
 use super::read::{Document, Files};
-use super::sheet::Table;
-use super::{Options, import_inspecting};
+use super::tables::Table;
+use super::tree::{YamlNode, YamlRef, YamlValue};
+use super::{Options, import_with_inspector};
 use crate::base::{CollectMap, Version};
-pub(crate) use change::Request;
-use edit::{Edit, Edited, Path};
+pub(crate) use change::ChangeRequest;
+use edit::{Edit, EditedObject, FieldPath};
 pub(crate) use folder::{ObjectFile, SCRIPT, folder};
-use planner::Planner;
+use planner::PatchPlanner;
 #[cfg(feature = "cli")]
 pub(crate) use selectors::is_stable_label;
 
 /// The objects of an import and the relations between them.
-pub(super) struct Resolved<'r, 'a> {
+pub(super) struct ResolvedInput<'r, 'a> {
     pub(super) objects: &'r [Object<'a>],
-    pub(super) lookup: &'r Lookup<'a>,
+    pub(super) lookup: &'r ObjectIndex<'a>,
     pub(super) apps: &'r [App<'a>],
     pub(super) services: &'r [Service<'a>],
     /// The `[[budget]]` tables.
@@ -44,9 +44,9 @@ pub(super) struct Resolved<'r, 'a> {
 }
 
 /// A callback that receives the resolved objects once during an import.
-pub(super) type Inspect<'f> = &'f mut dyn FnMut(&Resolved<'_, '_>);
+pub(super) type InspectFn<'f> = &'f mut dyn FnMut(&ResolvedInput<'_, '_>);
 
-/// The result of planning a patch for one [`Request`].
+/// The result of planning a patch for one [`ChangeRequest`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
     Patched,
@@ -58,7 +58,7 @@ pub(crate) enum Outcome {
 
 /// The patches for a list of requests.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Draft {
+pub(crate) struct PatchDraft {
     /// The outcome of each request, in the order of the requests.
     pub(crate) outcomes: Vec<Outcome>,
     /// The patch files, in the order in which they are applied.
@@ -75,34 +75,34 @@ pub(crate) struct Draft {
 ///
 /// # Errors
 /// If the input cannot be imported.
-pub(crate) fn draft(
+pub(crate) fn plan_patches(
     files: &Files,
     options: &Options,
     version: Version,
-    requests: &[Request],
-) -> Result<Draft, Unusable> {
-    let mut draft = Draft::default();
-    import_inspecting(files, options, &mut |input| {
-        let mut planner = Planner::new(input, version);
+    requests: &[ChangeRequest],
+) -> Result<PatchDraft, Unusable> {
+    let mut draft = PatchDraft::default();
+    import_with_inspector(files, options, &mut |input| {
+        let mut planner = PatchPlanner::new(input, version);
         let outcomes = planner.plan(requests);
         let objects = folder::object_files(&planner);
-        let (patched, sources) = (patched(files, &planner), sources(files, input.objects));
-        draft = Draft { outcomes, objects, notes: planner.notes, patched, sources };
+        let (patched, sources) = (apply_patches(files, &planner), source_files(files, input.objects));
+        draft = PatchDraft { outcomes, objects, notes: planner.notes, patched, sources };
     })?;
     Ok(draft)
 }
 
 /// A copy of `files` with the edited and the new objects.
-fn patched(files: &Files, planner: &Planner<'_, '_>) -> Files {
+fn apply_patches(files: &Files, planner: &PatchPlanner<'_, '_>) -> Files {
     // The input may define an object several times, and the copies must stay identical.
-    let copies = Flattened::of(&files.documents).objects.into_iter();
-    let nodes: BTreeMap<_, Node> =
-        planner.edited.iter().map(|(identity, it)| (*identity, rolled_out(it))).collect_map();
+    let copies = FlattenedObjects::of(&files.documents).objects.into_iter();
+    let nodes: BTreeMap<_, YamlNode> =
+        planner.edited.iter().map(|(identity, it)| (*identity, after_rollout(it))).collect_map();
     let replacements =
         copies.filter_map(|copy| Some((std::ptr::from_ref(copy.at.node), nodes.get(&copy.identity())?))).collect();
     let mut patched = files.clone();
     for (original, copy) in files.documents.iter().zip(&mut patched.documents) {
-        replace(&original.node, &mut copy.node, &replacements);
+        replace_objects(&original.node, &mut copy.node, &replacements);
     }
     for budget in &planner.new_budgets {
         patched.documents.push(Document { file: patched.names.len() as u32, node: budget.manifest.to_node(1) });
@@ -113,33 +113,35 @@ fn patched(files: &Files, planner: &Planner<'_, '_>) -> Files {
 
 /// Returns the edited object as it would be after its rollout. Drops `status` if a healthy workload gains replicas,
 /// because the import would treat the missing pods as pods that cannot be created.
-fn rolled_out(edited: &Edited<'_>) -> Node {
+fn after_rollout(edited: &EditedObject<'_>) -> YamlNode {
     let mut node = edited.node.clone();
-    let (before, after) = (edited.object.at, At { file: 0, node: &edited.node });
-    let replicas = before.count_at("spec.replicas");
-    if after.count_at("spec.replicas") > replicas && before.count_at("status.readyReplicas") >= replicas {
-        Edit::remove(Path::new("status"), "").apply(&mut node);
+    let (before, after) = (edited.object.at, YamlRef { file: 0, node: &edited.node });
+    let replicas = before.u64_at("spec.replicas");
+    if after.u64_at("spec.replicas") > replicas && before.u64_at("status.readyReplicas") >= replicas {
+        Edit::remove(FieldPath::new("status"), "").apply(&mut node);
     }
     node
 }
 
 /// Replaces the objects in `copy`, a clone of `original`. Objects are identified by their address in `original`.
-fn replace(original: &Node, copy: &mut Node, replacements: &BTreeMap<*const Node, &Node>) {
+fn replace_objects(original: &YamlNode, copy: &mut YamlNode, replacements: &BTreeMap<*const YamlNode, &YamlNode>) {
     if let Some(replacement) = replacements.get(&std::ptr::from_ref(original)) {
         return copy.clone_from(replacement);
     }
-    let original = At { file: 0, node: original };
+    let original = YamlRef { file: 0, node: original };
     match &mut copy.value {
-        Value::List(items) => original.items().zip(items).for_each(|(at, item)| replace(at.node, item, replacements)),
-        Value::Map(entries) => {
-            let list = original.key("items").zip(entries.iter_mut().find(|(key, _)| &**key == "items"));
-            list.into_iter().for_each(|(at, (_, items))| replace(at.node, items, replacements));
+        YamlValue::List(items) => {
+            original.items().zip(items).for_each(|(at, item)| replace_objects(at.node, item, replacements))
         }
-        Value::Scalar { .. } => {}
+        YamlValue::Map(entries) => {
+            let list = original.field("items").zip(entries.iter_mut().find(|(key, _)| &**key == "items"));
+            list.into_iter().for_each(|(at, (_, items))| replace_objects(at.node, items, replacements));
+        }
+        YamlValue::Scalar { .. } => {}
     }
 }
 
-fn sources(files: &Files, objects: &[Object<'_>]) -> Vec<String> {
+fn source_files(files: &Files, objects: &[Object<'_>]) -> Vec<String> {
     if files.live.is_some() || objects.iter().any(is_live) {
         return Vec::new();
     }

@@ -2,21 +2,21 @@
 
 use std::collections::BTreeMap;
 
-use super::change::{Change, Request};
-use super::edit::{Edit, Edited};
+use super::change::{Change, ChangeRequest};
+use super::edit::{Edit, EditedObject};
 use super::yaml::Yaml;
-use super::{Outcome, Resolved};
+use super::{Outcome, ResolvedInput};
 use crate::base::{CollectMap, Version};
 use crate::import::apps::services::Service;
-use crate::import::apps::{App, Shape};
+use crate::import::apps::{App, WorkloadKind};
 use crate::import::kinds::Kind;
-use crate::import::naming::label;
-use crate::import::node::At;
-use crate::import::objects::{Identity, Object};
-use crate::import::sheet::Origin;
+use crate::import::naming::to_dns_label;
+use crate::import::objects::{Object, ObjectId};
+use crate::import::tables::Origin;
+use crate::import::tree::YamlRef;
 
 /// Labels and annotations that tools put on the objects that they deploy, each with the note for a patched object.
-const DEPLOYERS: [(&[&str], &str); 2] = [
+const DEPLOY_TOOL_MARKERS: [(&[&str], &str); 2] = [
     (
         &["meta.helm.sh/release-name", "helm.sh/chart"],
         "managed by Helm. Make the change in the chart's values or templates, or `helm upgrade` can undo it.",
@@ -28,23 +28,23 @@ const DEPLOYERS: [(&[&str], &str); 2] = [
 ];
 
 /// Why a patch cannot make a change, as one or more sentences.
-pub(super) type Obstacle = String;
+pub(super) type ManualReason = String;
 
 /// The edits, new PodDisruptionBudget and notes for one change. They are applied together or not at all.
 #[derive(Debug, Default)]
-pub(super) struct Steps<'a> {
+pub(super) struct PlannedEdits<'a> {
     pub(super) edits: Vec<(Object<'a>, Edit)>,
-    pub(super) new_budget: Option<NewBudget<'a>>,
+    pub(super) new_budget: Option<NewPdb<'a>>,
     /// What a reviewer has to check about the workload.
     pub(super) notes: Vec<&'static str>,
 }
 
-impl<'a> Steps<'a> {
-    pub(super) fn of(object: Object<'a>, edits: impl IntoIterator<Item = Edit>) -> Steps<'a> {
-        Steps { edits: edits.into_iter().map(|edit| (object, edit)).collect(), ..Steps::default() }
+impl<'a> PlannedEdits<'a> {
+    pub(super) fn of(object: Object<'a>, edits: impl IntoIterator<Item = Edit>) -> PlannedEdits<'a> {
+        PlannedEdits { edits: edits.into_iter().map(|edit| (object, edit)).collect(), ..PlannedEdits::default() }
     }
 
-    pub(super) fn noting(mut self, note: Option<&'static str>) -> Steps<'a> {
+    pub(super) fn with_note(mut self, note: Option<&'static str>) -> PlannedEdits<'a> {
         self.notes.extend(note);
         self
     }
@@ -52,37 +52,37 @@ impl<'a> Steps<'a> {
 
 /// A PodDisruptionBudget that the patch adds.
 #[derive(Debug)]
-pub(super) struct NewBudget<'a> {
+pub(super) struct NewPdb<'a> {
     pub(super) workload: Object<'a>,
     pub(super) name: String,
     pub(super) manifest: Yaml,
 }
 
 /// A workload and the Services that select its pods.
-pub(super) struct Subject<'r, 'a> {
+pub(super) struct WorkloadWithServices<'r, 'a> {
     pub(super) app: &'r App<'a>,
     pub(super) services: Vec<&'r Service<'a>>,
 }
 
 /// Plans patches. Holds the input and the edits that were planned so far.
-pub(super) struct Planner<'r, 'a> {
-    pub(super) input: &'r Resolved<'r, 'a>,
+pub(super) struct PatchPlanner<'r, 'a> {
+    pub(super) input: &'r ResolvedInput<'r, 'a>,
     /// The oldest version among the API server and the kubelets.
     pub(super) version: Version,
     by_kind: BTreeMap<(Kind, &'a str), Vec<Object<'a>>>,
     /// The PodDisruptionBudgets of all namespaces.
     pub(super) budgets: Vec<Object<'a>>,
     pub(super) apps_by_namespace: BTreeMap<&'a str, Vec<&'r App<'a>>>,
-    pub(super) edited: BTreeMap<Identity<'a>, Edited<'a>>,
-    pub(super) new_budgets: Vec<NewBudget<'a>>,
+    pub(super) edited: BTreeMap<ObjectId<'a>, EditedObject<'a>>,
+    pub(super) new_budgets: Vec<NewPdb<'a>>,
     pub(super) notes: BTreeMap<String, Vec<String>>,
 }
 
-impl<'r, 'a> Planner<'r, 'a> {
-    pub(super) fn new(input: &'r Resolved<'r, 'a>, version: Version) -> Planner<'r, 'a> {
+impl<'r, 'a> PatchPlanner<'r, 'a> {
+    pub(super) fn new(input: &'r ResolvedInput<'r, 'a>, version: Version) -> PatchPlanner<'r, 'a> {
         let kubelet = |node: &Object<'_>| crate::import::version(node.at.text_at("status.nodeInfo.kubeletVersion")?);
         let kubelets = input.objects.iter().filter(|object| object.kind == Kind::Node).filter_map(kubelet);
-        let mut planner = Planner {
+        let mut planner = PatchPlanner {
             input,
             version: kubelets.fold(version.min(input.version), Ord::min),
             by_kind: BTreeMap::new(),
@@ -102,31 +102,31 @@ impl<'r, 'a> Planner<'r, 'a> {
     }
 
     /// The objects of a kind in a namespace. Cluster-scoped objects are in `default`.
-    pub(super) fn objects(&self, kind: Kind, namespace: &'a str) -> &[Object<'a>] {
+    pub(super) fn objects_of_kind(&self, kind: Kind, namespace: &'a str) -> &[Object<'a>] {
         self.by_kind.get(&(kind, namespace)).map_or(&[], Vec::as_slice)
     }
 
     /// An object with the edits that were planned so far.
-    pub(super) fn current<'s>(&'s self, object: &Object<'a>) -> At<'s> {
+    pub(super) fn with_planned_edits<'s>(&'s self, object: &Object<'a>) -> YamlRef<'s> {
         let edited = self.edited.get(&object.identity());
-        edited.map_or(object.at, |edited| At { file: object.at.file, node: &edited.node })
+        edited.map_or(object.at, |edited| YamlRef { file: object.at.file, node: &edited.node })
     }
 
     /// Plans all requests, and returns their outcomes in the same order.
-    pub(super) fn plan(&mut self, requests: &[Request]) -> Vec<Outcome> {
-        let mut subjects: Vec<Subject<'r, 'a>> =
-            self.input.apps.iter().map(|app| Subject { app, services: Vec::new() }).collect();
+    pub(super) fn plan(&mut self, requests: &[ChangeRequest]) -> Vec<Outcome> {
+        let mut subjects: Vec<WorkloadWithServices<'r, 'a>> =
+            self.input.apps.iter().map(|app| WorkloadWithServices { app, services: Vec::new() }).collect();
         for service in self.input.services {
             service.apps.iter().for_each(|index| subjects[*index].services.push(service));
         }
-        let by_name: BTreeMap<&str, &Subject<'r, 'a>> =
+        let by_name: BTreeMap<&str, &WorkloadWithServices<'r, 'a>> =
             subjects.iter().map(|it| (it.app.name.as_str(), it)).collect_map();
         let (mut outcomes, mut changes) = (vec![Outcome::Unknown; requests.len()], Vec::new());
-        for (index, Request { path, value }) in requests.iter().enumerate() {
+        for (index, ChangeRequest { path, value }) in requests.iter().enumerate() {
             match path.splitn(3, '.').collect::<Vec<_>>()[..] {
                 ["app", name, key] => changes.extend(Change::of(key, value).map(|change| (change, index, name))),
                 ["budget", name, key] => {
-                    outcomes[index] = self.shared_budget(name, key, value).unwrap_or(Outcome::Unknown);
+                    outcomes[index] = self.plan_shared_pdb(name, key, value).unwrap_or(Outcome::Unknown);
                 }
                 _ => {}
             }
@@ -134,72 +134,83 @@ impl<'r, 'a> Planner<'r, 'a> {
         changes.sort();
         for (change, index, name) in changes {
             let Some(subject) = by_name.get(name) else { continue };
-            let steps = self.steps(subject, &change);
-            outcomes[index] = self.commit(&subject.app.object, &change, steps);
+            let steps = self.plan_change(subject, &change);
+            outcomes[index] = self.commit_edits(&subject.app.object, &change, steps);
         }
         outcomes
     }
 
-    fn steps(&self, subject: &Subject<'r, 'a>, change: &Change) -> Result<Steps<'a>, Obstacle> {
+    fn plan_change(
+        &self,
+        subject: &WorkloadWithServices<'r, 'a>,
+        change: &Change,
+    ) -> Result<PlannedEdits<'a>, ManualReason> {
         let app = subject.app;
         if !matches!(change, Change::Budget(_) | Change::Balancer(_)) {
-            template(app)?;
+            check_template_patchable(app)?;
         }
         match change {
-            Change::Replicas(count) => Ok(self.replicas(app, *count)),
-            Change::MaxReplicas(count) => self.max_replicas(app, *count),
-            Change::Budget(fields) => self.budget(app, fields),
-            Change::Grace(seconds) => Ok(Steps::of(app.object, self.grace(app, *seconds))),
-            Change::PreStop(seconds) => self.pre_stop(subject, *seconds),
-            Change::PreStopKind => self.pre_stop_kind(subject),
-            Change::Readiness(timing) => self.readiness(subject, timing),
-            Change::Startup(timing) => self.startup(subject, timing),
-            Change::Spread(topology) => self.spread(app, *topology),
-            Change::OnePerHost => self.one_per_host(app),
-            Change::SpreadField(fields) => self.spread_fields(app, fields),
-            Change::NativeSidecar => self.native_sidecar(app),
-            Change::SidecarDrain(seconds) => self.sidecar_drain(app, *seconds),
-            Change::AllowDisruption => Ok(self.allow_disruption(app)),
-            Change::Balancer(change) => self.balancer(subject, change),
+            Change::Replicas(count) => Ok(self.plan_replicas(app, *count)),
+            Change::MaxReplicas(count) => self.plan_max_replicas(app, *count),
+            Change::Budget(fields) => self.plan_pdb(app, fields),
+            Change::Grace(seconds) => Ok(PlannedEdits::of(app.object, self.raise_grace_period(app, *seconds))),
+            Change::PreStop(seconds) => self.plan_pre_stop(subject, *seconds),
+            Change::PreStopKind => self.plan_pre_stop_kind(subject),
+            Change::Readiness(timing) => self.plan_readiness_probe(subject, timing),
+            Change::Startup(timing) => self.plan_startup_probe(subject, timing),
+            Change::Spread(topology) => self.plan_topology_spread(app, *topology),
+            Change::OnePerHost => self.plan_host_anti_affinity(app),
+            Change::SpreadField(fields) => self.plan_spread_fields(app, fields),
+            Change::NativeSidecar => self.plan_native_sidecar(app),
+            Change::SidecarDrain(seconds) => self.plan_sidecar_drain(app, *seconds),
+            Change::AllowDisruption => Ok(self.plan_allow_disruption(app)),
+            Change::Balancer(change) => self.plan_load_balancer(subject, change),
         }
     }
 
     /// Changes the PodDisruptionBudget behind the `[[budget]]` table of this name.
-    fn shared_budget(&mut self, name: &str, key: &str, value: &str) -> Option<Outcome> {
+    fn plan_shared_pdb(&mut self, name: &str, key: &str, value: &str) -> Option<Outcome> {
         let mut rows = self.input.budgets.iter().flat_map(|table| &table.rows);
         let named = rows.find(|row| row.key == "name" && row.value.trim_matches('"') == name)?;
         let is_source = |object: &&Object<'_>| {
-            named.origin == Origin::Taken(object.at.spot()) && name.starts_with(&label(object.name))
+            named.origin == Origin::Taken(object.at.location()) && name.starts_with(&to_dns_label(object.name))
         };
         let budget = *self.budgets.iter().find(is_source)?;
         let change = Change::of(&format!("pdb.{key}"), value)?;
         let Change::Budget(fields) = &change else { return None };
-        let steps = self.change_budget(budget, fields);
-        Some(self.commit(&budget, &change, steps))
+        let steps = self.plan_pdb_update(budget, fields);
+        Some(self.commit_edits(&budget, &change, steps))
     }
 
-    fn commit(&mut self, subject: &Object<'a>, change: &Change, steps: Result<Steps<'a>, Obstacle>) -> Outcome {
+    fn commit_edits(
+        &mut self,
+        subject: &Object<'a>,
+        change: &Change,
+        steps: Result<PlannedEdits<'a>, ManualReason>,
+    ) -> Outcome {
         let steps = steps.and_then(|mut steps| {
-            steps.edits.retain(|(object, edit)| Edited::is_change(self.current(object), edit));
-            steps.edits.iter().try_for_each(|(object, _)| unmanaged(object))?;
+            steps.edits.retain(|(object, edit)| EditedObject::would_change(self.with_planned_edits(object), edit));
+            steps.edits.iter().try_for_each(|(object, _)| check_not_managed(object))?;
             Ok(steps)
         });
         let steps = match steps {
             Ok(steps) => steps,
-            Err(obstacle) => return Outcome::Manual(format!("{}: {}. {obstacle}", subject.title(), change.action())),
+            Err(obstacle) => {
+                return Outcome::Manual(format!("{}: {}. {obstacle}", subject.display_name(), change.instruction()));
+            }
         };
-        steps.notes.iter().for_each(|note| self.note(subject, note));
+        steps.notes.iter().for_each(|note| self.add_note(subject, note));
         for (object, edit) in steps.edits {
-            let notes = [deployer_note(&object), rollout_note(&object).filter(|_| edit.path.is_in_template())];
-            notes.into_iter().flatten().for_each(|note| self.note(&object, note));
-            self.edited.entry(object.identity()).or_insert_with(|| Edited::new(object)).add(edit);
+            let notes = [deploy_tool_note(&object), rollout_note(&object).filter(|_| edit.path.is_in_template())];
+            notes.into_iter().flatten().for_each(|note| self.add_note(&object, note));
+            self.edited.entry(object.identity()).or_insert_with(|| EditedObject::new(object)).add(edit);
         }
         self.new_budgets.extend(steps.new_budget);
         Outcome::Patched
     }
 
-    fn note(&mut self, object: &Object<'_>, note: &str) {
-        let (titles, title) = (self.notes.entry(note.to_owned()).or_default(), object.title());
+    fn add_note(&mut self, object: &Object<'_>, note: &str) {
+        let (titles, title) = (self.notes.entry(note.to_owned()).or_default(), object.display_name());
         if let Err(index) = titles.binary_search(&title) {
             titles.insert(index, title);
         }
@@ -207,11 +218,11 @@ impl<'r, 'a> Planner<'r, 'a> {
 }
 
 /// Fails unless the workload's own object is in the input, with a pod template that can be changed.
-pub(super) fn template(app: &App<'_>) -> Result<(), Obstacle> {
+pub(super) fn check_template_patchable(app: &App<'_>) -> Result<(), ManualReason> {
     match app.shape {
-        Shape::Pod => Err("A bare pod cannot be changed in place, so run it in a Deployment.".to_owned()),
-        Shape::Job => Err("The pod template of a Job is immutable, so change it for the next Job.".to_owned()),
-        Shape::Deployment | Shape::StatefulSet | Shape::DaemonSet => match app.object.kind {
+        WorkloadKind::Pod => Err("A bare pod cannot be changed in place, so run it in a Deployment.".to_owned()),
+        WorkloadKind::Job => Err("The pod template of a Job is immutable, so change it for the next Job.".to_owned()),
+        WorkloadKind::Deployment | WorkloadKind::StatefulSet | WorkloadKind::DaemonSet => match app.object.kind {
             Kind::Pod => Err("The input contains only its pods, so change the object that creates them.".to_owned()),
             Kind::Other => Err("An operator creates the pods, so use the settings of this resource.".to_owned()),
             _ => Ok(()),
@@ -220,7 +231,7 @@ pub(super) fn template(app: &App<'_>) -> Result<(), Obstacle> {
 }
 
 /// Fails if a controller would revert a change to the object.
-fn unmanaged(object: &Object<'_>) -> Result<(), Obstacle> {
+fn check_not_managed(object: &Object<'_>) -> Result<(), ManualReason> {
     if let Some((kind, name)) = object.owner() {
         return Err(format!("An operator manages this {}, so make the change in {kind} {name}.", object.word));
     }
@@ -231,20 +242,20 @@ fn unmanaged(object: &Object<'_>) -> Result<(), Obstacle> {
     }
 }
 
-fn deployer_note(object: &Object<'_>) -> Option<&'static str> {
+fn deploy_tool_note(object: &Object<'_>) -> Option<&'static str> {
     let labels = object.labels();
     let has = |mark: &&str| object.annotation(mark).is_some() || labels.iter().any(|(key, _)| key == mark);
     let is_helm = labels.contains(&("app.kubernetes.io/managed-by", "Helm"));
-    let marked = DEPLOYERS.iter().find(|(marks, _)| marks.iter().any(has));
-    marked.or(is_helm.then_some(&DEPLOYERS[0])).map(|(_, note)| *note)
+    let marked = DEPLOY_TOOL_MARKERS.iter().find(|(marks, _)| marks.iter().any(has));
+    marked.or(is_helm.then_some(&DEPLOY_TOOL_MARKERS[0])).map(|(_, note)| *note)
 }
 
 /// Returns a warning if changing the pod template would not replace all pods, or would stop all pods at once.
 fn rollout_note(workload: &Object<'_>) -> Option<&'static str> {
     let is_held_back = workload.kind == Kind::ReplicaSet
-        || workload.at.is_set("spec.paused")
+        || workload.at.is_true_at("spec.paused")
         || workload.at.text_at("spec.updateStrategy.type") == Some("OnDelete")
-        || workload.at.count_at("spec.updateStrategy.rollingUpdate.partition") > Some(0);
+        || workload.at.u64_at("spec.updateStrategy.rollingUpdate.partition") > Some(0);
     if is_held_back {
         return Some("a new pod template does not replace all running pods. Replace them before the upgrade.");
     }

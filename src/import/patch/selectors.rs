@@ -1,12 +1,12 @@
 //! The label selector for a new PodDisruptionBudget or scheduling rule of a workload.
 
-use super::planner::{Obstacle, Planner};
+use super::planner::{ManualReason, PatchPlanner};
 use super::yaml::{Entry, Yaml};
 use crate::import::apps::App;
 use crate::import::kinds::Kind;
-use crate::import::node::At;
-use crate::import::objects::{Labels, Object, labels};
+use crate::import::objects::{Labels, Object, labels_at};
 use crate::import::selector::Selector;
+use crate::import::tree::YamlRef;
 
 /// Parts of the names of labels whose values change with each release or rollout; an estimate.
 const VOLATILE_LABELS: [&str; 8] = ["version", "chart", "hash", "revision", "commit", "build", "-uid", "checksum"];
@@ -17,23 +17,23 @@ pub(crate) fn is_stable_label(key: &str) -> bool {
 }
 
 /// A label selector under construction.
-struct Terms<'a> {
+struct SelectorBuilder<'a> {
     labels: Labels<'a>,
     expressions: Vec<Yaml>,
 }
 
-impl<'a> Terms<'a> {
+impl<'a> SelectorBuilder<'a> {
     /// A workload's `spec.selector`. Before apps/v1 it could be a plain mapping, or default to the template's labels.
-    fn of(app: &App<'a>) -> Terms<'a> {
+    fn of(app: &App<'a>) -> SelectorBuilder<'a> {
         let given = app.object.at.get("spec.selector").filter(|at| at.entries().next().is_some());
         let Some(at) = given else {
             let labels = app.labels.iter().filter(|(key, _)| is_stable_label(key)).copied().collect();
-            return Terms { labels, expressions: Vec::new() };
+            return SelectorBuilder { labels, expressions: Vec::new() };
         };
-        let is_plain = at.key("matchLabels").or(at.key("matchExpressions")).is_none();
-        Terms {
-            labels: labels(app.object.at, if is_plain { "spec.selector" } else { "spec.selector.matchLabels" }),
-            expressions: at.list("matchExpressions").map(Yaml::of).collect(),
+        let is_plain = at.field("matchLabels").or(at.field("matchExpressions")).is_none();
+        SelectorBuilder {
+            labels: labels_at(app.object.at, if is_plain { "spec.selector" } else { "spec.selector.matchLabels" }),
+            expressions: at.items_at("matchExpressions").map(Yaml::of).collect(),
         }
     }
 
@@ -45,12 +45,12 @@ impl<'a> Terms<'a> {
     }
 
     fn to_selector(&self) -> Selector {
-        Selector::of(At { file: 0, node: &self.to_yaml().to_node(1) })
+        Selector::from_label_selector(YamlRef { file: 0, node: &self.to_yaml().to_node(1) })
     }
 
     /// Adds a requirement that matches pods with the labels `own` but not those with `other`. `None` if no stable label
     /// differs.
-    fn exclude(&mut self, own: &Labels<'a>, other: &Labels<'a>) -> Option<()> {
+    fn exclude_pods(&mut self, own: &Labels<'a>, other: &Labels<'a>) -> Option<()> {
         let stable = |label: &&(&str, &str)| is_stable_label(label.0);
         if let Some(label) = own.iter().filter(stable).find(|label| !other.contains(label)) {
             self.labels.push(*label);
@@ -62,11 +62,11 @@ impl<'a> Terms<'a> {
     }
 }
 
-impl<'a> Planner<'_, 'a> {
+impl<'a> PatchPlanner<'_, 'a> {
     /// A selector for the workload's pods and no others. `spec.selector` alone may also match a canary or a Job, whose
     /// pods could then have two PodDisruptionBudgets, and the API server refuses to evict such a pod.
-    pub(super) fn selector(&self, app: &App<'a>) -> Result<Yaml, Obstacle> {
-        let mut terms = Terms::of(app);
+    pub(super) fn exclusive_selector(&self, app: &App<'a>) -> Result<Yaml, ManualReason> {
+        let mut terms = SelectorBuilder::of(app);
         let mut selector = terms.to_selector();
         if selector.is_empty() {
             return Err("The pods have no labels to select them by.".to_owned());
@@ -77,8 +77,8 @@ impl<'a> Planner<'_, 'a> {
         let others = neighbors.map(|it| (&it.object, &it.labels)).chain(jobs.iter().map(|(job, labels)| (job, labels)));
         for (object, labels) in others {
             if selector.fits(labels) {
-                terms.exclude(&app.labels, labels).ok_or_else(|| {
-                    format!("First add a label that distinguishes its pods from those of {}.", object.title())
+                terms.exclude_pods(&app.labels, labels).ok_or_else(|| {
+                    format!("First add a label that distinguishes its pods from those of {}.", object.display_name())
                 })?;
                 selector = terms.to_selector();
             }
@@ -89,8 +89,8 @@ impl<'a> Planner<'_, 'a> {
     /// The pod labels of each Job and CronJob. The Job controller adds `job-name`.
     fn job_labels(&self, namespace: &'a str) -> Vec<(Object<'a>, Labels<'a>)> {
         let of_kind = |kind, path: &'static str| {
-            self.objects(kind, namespace).iter().map(move |job| {
-                (*job, labels(job.at, path).into_iter().chain([("job-name", job.name)]).collect::<Labels<'a>>())
+            self.objects_of_kind(kind, namespace).iter().map(move |job| {
+                (*job, labels_at(job.at, path).into_iter().chain([("job-name", job.name)]).collect::<Labels<'a>>())
             })
         };
         of_kind(Kind::Job, "spec.template.metadata.labels")

@@ -6,7 +6,7 @@ use crate::import::{Imported, import};
 const SERVER: &str = "{name: web, image: shop/web, ports: [{name: http, containerPort: 8080}]}";
 const CLUSTER_IP: &str = "ports: [{port: 80, targetPort: http}]";
 
-fn object(api: &str, kind: &str, metadata: &str, rest: &str) -> String {
+fn flow_manifest(api: &str, kind: &str, metadata: &str, rest: &str) -> String {
     format!("---\n{{apiVersion: {api}, kind: {kind}, metadata: {{{metadata}}}, {rest}}}\n")
 }
 
@@ -14,69 +14,75 @@ fn object(api: &str, kind: &str, metadata: &str, rest: &str) -> String {
 fn deployment(name: &str, labels: &str, pod: &str) -> String {
     let template = format!("{{metadata: {{labels: {{app: web, {labels}}}}}, spec: {{{pod}}}}}");
     let spec = format!("spec: {{selector: {{matchLabels: {{app: web}}}}, template: {template}}}");
-    object("apps/v1", "Deployment", &format!("name: {name}"), &spec)
+    flow_manifest("apps/v1", "Deployment", &format!("name: {name}"), &spec)
 }
 
 fn service(metadata: &str, spec: &str) -> String {
-    object("v1", "Service", &format!("name: web, {metadata}"), &format!("spec: {{selector: {{app: web}}, {spec}}}"))
+    flow_manifest(
+        "v1",
+        "Service",
+        &format!("name: web, {metadata}"),
+        &format!("spec: {{selector: {{app: web}}, {spec}}}"),
+    )
 }
 
 /// The Deployment `web` with these containers, and its Service.
-fn web(containers: &str) -> String {
+fn web_with_containers(containers: &str) -> String {
     deployment("web", "", &format!("containers: [{containers}]")) + &service("", CLUSTER_IP)
 }
 
-fn with_hook(hook: &str) -> String {
-    web(&SERVER.replace("ports:", &format!("lifecycle: {{preStop: {hook}}}, ports:")))
+fn web_with_hook(hook: &str) -> String {
+    web_with_containers(&SERVER.replace("ports:", &format!("lifecycle: {{preStop: {hook}}}, ports:")))
 }
 
-struct Patched {
-    draft: Draft,
+struct PatchResult {
+    draft: PatchDraft,
     imported: Imported,
 }
 
-fn patched_on(minor: u16, manifests: &str, sets: &[&str]) -> Patched {
+fn patch_on_minor(minor: u16, manifests: &str, sets: &[&str]) -> PatchResult {
     let options = Options { to: Some(format!("1.{}", minor + 1)), ..Options::default() };
     let request = |set: &&str| {
         let (key, value) = set.split_once('=').expect("a key and a value");
-        Request {
+        ChangeRequest {
             path: if key.contains(':') { key.replace(':', ".") } else { format!("app.web.{key}") },
             value: value.to_owned(),
         }
     };
     let files = Files::of_text("all.yaml", manifests).unwrap_or_else(|error| panic!("{error}"));
-    let requests: Vec<Request> = sets.iter().map(request).collect();
-    let draft = draft(&files, &options, Version::new(1, minor, 0), &requests).unwrap_or_else(|error| panic!("{error}"));
+    let requests: Vec<ChangeRequest> = sets.iter().map(request).collect();
+    let draft =
+        plan_patches(&files, &options, Version::new(1, minor, 0), &requests).unwrap_or_else(|error| panic!("{error}"));
     let imported = import(&draft.patched, &options).unwrap_or_else(|error| panic!("{error}"));
-    Patched { draft, imported }
+    PatchResult { draft, imported }
 }
 
 /// Patches `manifests`. Each of `sets` is `KEY=VALUE`, where `KEY` is a key of `app.web` or a full path with `:` for
 /// `.`.
-fn patched(manifests: &str, sets: &[&str]) -> Patched {
-    patched_on(33, manifests, sets)
+fn patch_manifests(manifests: &str, sets: &[&str]) -> PatchResult {
+    patch_on_minor(33, manifests, sets)
 }
 
-impl Patched {
+impl PatchResult {
     /// Returns the contents of a patch file without its comments.
-    fn file(&self, name: &str) -> String {
+    fn file_text(&self, name: &str) -> String {
         let files = folder(&self.draft.objects, &[]);
         let (_, text) = files.iter().find(|file| file.0 == name).unwrap_or_else(|| panic!("{files:#?}"));
         text.lines().filter(|line| !line.trim_start().starts_with('#')).map(|line| format!("{line}\n")).collect()
     }
 
-    fn names(&self) -> Vec<&str> {
+    fn file_names(&self) -> Vec<&str> {
         self.draft.objects.iter().map(|file| file.name.as_str()).collect()
     }
 
     /// Returns the value of a key of `[app.web]` after the patch.
-    fn value(&self, key: &str) -> &str {
+    fn web_value(&self, key: &str) -> &str {
         let mut rows = self.imported.tables.iter().filter(|it| it.header == "[app.web]").flat_map(|it| &it.rows);
         rows.find(|row| row.key == key).map_or("unset", |row| &row.value)
     }
 
     /// Returns the manual instruction for the only request, and asserts that nothing was patched.
-    fn manual(&self) -> &str {
+    fn manual_instruction(&self) -> &str {
         let ([Outcome::Manual(instruction)], []) = (&self.draft.outcomes[..], &self.draft.objects[..]) else {
             panic!("{:#?}", self.draft.outcomes)
         };
@@ -90,8 +96,8 @@ impl Patched {
 
 #[test]
 fn the_hook_goes_to_the_serving_container_and_the_grace_period_grows_with_it() {
-    let patch = patched(
-        &web(&format!("{{name: exporter, image: e}}, {SERVER}, {{name: logs, image: l}}")),
+    let patch = patch_manifests(
+        &web_with_containers(&format!("{{name: exporter, image: e}}, {SERVER}, {{name: logs, image: l}}")),
         &["pre_stop='60s'"],
     );
     let expected = "\
@@ -115,13 +121,13 @@ spec:
                 seconds: 60
 ";
     assert_eq!(patch.draft.objects[0].text, expected);
-    assert_eq!([patch.value("pre_stop"), patch.value("grace")], ["\"60s\"", "\"65s\""]);
+    assert_eq!([patch.web_value("pre_stop"), patch.web_value("grace")], ["\"60s\"", "\"65s\""]);
 }
 
 #[test]
 fn a_sleep_beyond_the_grace_period_is_an_error_in_the_input() {
     let import = |seconds| {
-        let files = Files::of_text("all.yaml", &with_hook(&format!("{{sleep: {{seconds: {seconds}}}}}"))).unwrap();
+        let files = Files::of_text("all.yaml", &web_with_hook(&format!("{{sleep: {{seconds: {seconds}}}}}"))).unwrap();
         import(&files, &Options::default()).map(drop).map_err(|error| error.to_string())
     };
     assert_eq!(import(30), Ok(()));
@@ -129,37 +135,41 @@ fn a_sleep_beyond_the_grace_period_is_an_error_in_the_input() {
 }
 
 #[test]
-fn the_handler_is_one_that_the_cluster_and_the_image_support() {
-    let replaced = patched(&with_hook("{exec: {command: [sleep, '2']}}"), &["pre_stop='10s'"]);
-    assert!(replaced.file("deployment-web.yaml").ends_with("seconds: 10\n              exec: null\n"));
-    let old = patched_on(29, &with_hook("{sleep: {seconds: 2}}"), &["pre_stop='10s'"]);
+fn pre_stop_handler_is_one_that_the_cluster_and_the_image_support() {
+    let replaced = patch_manifests(&web_with_hook("{exec: {command: [sleep, '2']}}"), &["pre_stop='10s'"]);
+    assert!(replaced.file_text("deployment-web.yaml").ends_with("seconds: 10\n              exec: null\n"));
+    let old = patch_on_minor(29, &web_with_hook("{sleep: {seconds: 2}}"), &["pre_stop='10s'"]);
     assert!(
-        old.file("deployment-web.yaml").ends_with("- \"10\"\n              sleep: null\n") && old.has_note("`sleep`")
+        old.file_text("deployment-web.yaml").ends_with("- \"10\"\n              sleep: null\n")
+            && old.has_note("`sleep`")
     );
-    assert_eq!([replaced.value("pre_stop"), old.value("pre_stop")], ["\"10s\""; 2]);
-    let distroless = web(&SERVER.replace("shop/web", "gcr.io/distroless/java"));
-    assert!(patched_on(29, &distroless, &["pre_stop='10s'"]).manual().contains("no `sleep` program"));
+    assert_eq!([replaced.web_value("pre_stop"), old.web_value("pre_stop")], ["\"10s\""; 2]);
+    let distroless = web_with_containers(&SERVER.replace("shop/web", "gcr.io/distroless/java"));
+    assert!(patch_on_minor(29, &distroless, &["pre_stop='10s'"]).manual_instruction().contains("no `sleep` program"));
 }
 
 #[test]
-fn a_shell_hook_sleeps_first_and_keeps_its_time_and_other_hooks_are_left_alone() {
-    let of = |command: &str| patched(&with_hook(&format!("{{exec: {{command: [{command}]}}}}")), &["pre_stop='10s'"]);
+fn sleep_is_prepended_to_a_shell_hook_and_other_hooks_need_a_manual_change() {
+    let of = |command: &str| {
+        patch_manifests(&web_with_hook(&format!("{{exec: {{command: [{command}]}}}}")), &["pre_stop='10s'"])
+    };
     for (before, after, grace) in [
         ("nginx -s quit", "sleep 10; nginx -s quit", "\"40s\""),
         ("sleep 3 && kill 1", "sleep 10 && kill 1", "\"37s\""),
     ] {
         let patch = of(&format!("sh, -c, '{before}'"));
-        assert!(patch.file("deployment-web.yaml").ends_with(&format!("- \"{after}\"\n")), "{before}");
-        assert_eq!([patch.value("pre_stop"), patch.value("grace")], ["\"10s\"", grace]);
+        assert!(patch.file_text("deployment-web.yaml").ends_with(&format!("- \"{after}\"\n")), "{before}");
+        assert_eq!([patch.web_value("pre_stop"), patch.web_value("grace")], ["\"10s\"", grace]);
     }
     for command in ["/wait-shutdown", "sh, -c, 'leave --password hunter2'"] {
-        assert!(of(command).manual().contains("add the sleep at its start"), "{command}");
+        assert!(of(command).manual_instruction().contains("add the sleep at its start"), "{command}");
     }
 }
 
 #[test]
 fn a_custom_resource_gets_a_json_patch_that_keeps_its_container() {
-    let rollout = web(SERVER).replace("apps/v1, kind: Deployment", "argoproj.io/v1alpha1, kind: Rollout");
+    let rollout =
+        web_with_containers(SERVER).replace("apps/v1, kind: Deployment", "argoproj.io/v1alpha1, kind: Rollout");
     let expected = "
 - op: test
   path: /spec/template/spec/containers/0/name
@@ -171,80 +181,99 @@ fn a_custom_resource_gets_a_json_patch_that_keeps_its_container() {
       sleep:
         seconds: 10
 ";
-    let patch = patched(&rollout, &["pre_stop='10s'"]);
-    assert_eq!(patch.file("rollout-web.yaml"), expected);
-    assert!(patch.file("kustomization.yaml").contains("target:\n      group: argoproj.io\n      kind: Rollout\n"));
-    assert!(patch.file(SCRIPT).contains("kubectl patch rollout.argoproj.io/web --type=json --patch-file"));
+    let patch = patch_manifests(&rollout, &["pre_stop='10s'"]);
+    assert_eq!(patch.file_text("rollout-web.yaml"), expected);
+    assert!(patch.file_text("kustomization.yaml").contains("target:\n      group: argoproj.io\n      kind: Rollout\n"));
+    assert!(patch.file_text(SCRIPT).contains("kubectl patch rollout.argoproj.io/web --type=json --patch-file"));
 }
 
 #[test]
 fn a_readiness_probe_reuses_a_health_endpoint_and_never_probes_udp() {
-    let live = web(&SERVER.replace("ports:", "livenessProbe: {httpGet: {path: /healthz, port: http}}, ports:"));
-    let reused = patched(&live, &["readiness={period='2s'}"]);
-    assert!(reused.file("deployment-web.yaml").contains("httpGet:\n              path: /healthz\n"));
-    assert_eq!(reused.value("readiness"), "{ period = \"2s\" }");
-    let tcp = patched(&web(SERVER), &["readiness={}"]);
-    assert!(tcp.file("deployment-web.yaml").contains("tcpSocket:\n              port: http\n") && tcp.has_note("503"));
-    let udp = web(SERVER).replace("port: 80,", "port: 80, protocol: UDP,");
-    assert!(patched(&udp, &["readiness={}"]).manual().contains("no TCP port"));
+    let live = web_with_containers(
+        &SERVER.replace("ports:", "livenessProbe: {httpGet: {path: /healthz, port: http}}, ports:"),
+    );
+    let reused = patch_manifests(&live, &["readiness={period='2s'}"]);
+    assert!(reused.file_text("deployment-web.yaml").contains("httpGet:\n              path: /healthz\n"));
+    assert_eq!(reused.web_value("readiness"), "{ period = \"2s\" }");
+    let tcp = patch_manifests(&web_with_containers(SERVER), &["readiness={}"]);
+    assert!(
+        tcp.file_text("deployment-web.yaml").contains("tcpSocket:\n              port: http\n") && tcp.has_note("503")
+    );
+    let udp = web_with_containers(SERVER).replace("port: 80,", "port: 80, protocol: UDP,");
+    assert!(patch_manifests(&udp, &["readiness={}"]).manual_instruction().contains("no TCP port"));
 }
 
 #[test]
 fn a_startup_probe_repeats_the_liveness_check_unless_that_may_hold_a_credential() {
     let of = |command: &str| {
         let probe = format!("livenessProbe: {{exec: {{command: [{command}]}}, periodSeconds: 1}}, ports:");
-        patched(&web(&SERVER.replace("ports:", &probe)), &["startup={period='5s', failure_threshold=24}"])
+        patch_manifests(
+            &web_with_containers(&SERVER.replace("ports:", &probe)),
+            &["startup={period='5s', failure_threshold=24}"],
+        )
     };
     let patch = of("ping, '6379'");
-    assert!(patch.file("deployment-web.yaml").contains("- ping\n                - \"6379\"\n"));
-    assert_eq!(patch.value("startup"), "{ period = \"5s\", failure_threshold = 24 }");
-    assert!(of("ping, --password=hunter2").manual().contains("credential"));
+    assert!(patch.file_text("deployment-web.yaml").contains("- ping\n                - \"6379\"\n"));
+    assert_eq!(patch.web_value("startup"), "{ period = \"5s\", failure_threshold = 24 }");
+    assert!(of("ping, --password=hunter2").manual_instruction().contains("credential"));
 }
 
 #[test]
-fn a_new_budget_has_the_workloads_selector_and_no_invented_namespace() {
+fn new_pdb_uses_the_workload_selector_and_adds_no_namespace() {
     let manifests = deployment("web", "app.kubernetes.io/version: v1", &format!("containers: [{SERVER}]"));
-    let patch = patched(&manifests, &["pdb={max_unavailable=1}"]);
+    let patch = patch_manifests(&manifests, &["pdb={max_unavailable=1}"]);
     let expected = "apiVersion: policy/v1\nkind: PodDisruptionBudget\nmetadata:\n  name: web\nspec:\n  \
                     maxUnavailable: 1\n  selector:\n    matchLabels:\n      app: web\n";
-    assert_eq!((patch.file("pdb-web.yaml").as_str(), patch.value("pdb")), (expected, "{ max_unavailable = 1 }"));
-    assert!(patched_on(20, &manifests, &["pdb={max_unavailable=1}"]).file("pdb-web.yaml").contains("policy/v1beta1"));
+    assert_eq!(
+        (patch.file_text("pdb-web.yaml").as_str(), patch.web_value("pdb")),
+        (expected, "{ max_unavailable = 1 }")
+    );
+    assert!(
+        patch_on_minor(20, &manifests, &["pdb={max_unavailable=1}"])
+            .file_text("pdb-web.yaml")
+            .contains("policy/v1beta1")
+    );
 }
 
 #[test]
-fn no_pod_gets_a_second_budget() {
+fn no_pod_gets_a_second_pdb() {
     let pod = format!("containers: [{SERVER}]");
     let both = deployment("web", "", &pod) + &deployment("canary", "track: canary", &pod);
-    let two = patched(&both, &["pdb={max_unavailable=1}", "app:canary:pdb={max_unavailable=1}"]);
+    let two = patch_manifests(&both, &["pdb={max_unavailable=1}", "app:canary:pdb={max_unavailable=1}"]);
     assert_eq!(two.imported.scenario.matches("\npdb = ").count(), 2);
-    assert!(!two.imported.scenario.contains("[[budget]]") && two.file("pdb-web.yaml").contains("DoesNotExist"));
+    assert!(!two.imported.scenario.contains("[[budget]]") && two.file_text("pdb-web.yaml").contains("DoesNotExist"));
 
-    let budget = object("policy/v1", "PodDisruptionBudget", "name: all", "spec: {minAvailable: 9, selector: {}}");
+    let budget =
+        flow_manifest("policy/v1", "PodDisruptionBudget", "name: all", "spec: {minAvailable: 9, selector: {}}");
     assert!(
-        patched(&(both.clone() + &budget), &["pdb={max_unavailable=1}"]).manual().contains("PodDisruptionBudget all")
+        patch_manifests(&(both.clone() + &budget), &["pdb={max_unavailable=1}"])
+            .manual_instruction()
+            .contains("PodDisruptionBudget all")
     );
-    for (manifests, set) in [(both, "budget:all:max_unavailable=1"), (web(SERVER), "pdb={max_unavailable=1}")] {
-        let changed = patched(&(manifests + &budget), &[set]);
-        assert_eq!(changed.names(), ["pdb-all.yaml"]);
-        assert!(changed.file("pdb-all.yaml").ends_with("spec:\n  maxUnavailable: 1\n  minAvailable: null\n"));
+    for (manifests, set) in
+        [(both, "budget:all:max_unavailable=1"), (web_with_containers(SERVER), "pdb={max_unavailable=1}")]
+    {
+        let changed = patch_manifests(&(manifests + &budget), &[set]);
+        assert_eq!(changed.file_names(), ["pdb-all.yaml"]);
+        assert!(changed.file_text("pdb-all.yaml").ends_with("spec:\n  maxUnavailable: 1\n  minAvailable: null\n"));
     }
 }
 
 #[test]
 fn under_an_autoscaler_the_minimum_is_raised_instead_of_the_replicas() {
     let target = "scaleTargetRef: {kind: Deployment, name: web}";
-    let hpa = object(
+    let hpa = flow_manifest(
         "autoscaling/v2",
         "HorizontalPodAutoscaler",
         "name: web",
         &format!("spec: {{{target}, maxReplicas: 1}}"),
     );
-    let patch = patched(&(web(SERVER) + &hpa), &["replicas=2", "hpa.min=2"]);
-    assert_eq!((patch.names(), patch.value("replicas")), (vec!["hpa-web.yaml"], "2"));
-    assert!(patch.file("hpa-web.yaml").ends_with("spec:\n  minReplicas: 2\n  maxReplicas: 2\n"));
-    let keda = object("keda.sh/v1alpha1", "ScaledObject", "name: web", &format!("spec: {{{target}}}"));
-    let patch = patched(&(web(SERVER) + &keda), &["replicas=2"]);
-    assert_eq!(patch.file("scaledobject-web.yaml"), "\n- op: add\n  path: /spec/minReplicaCount\n  value: 2\n");
+    let patch = patch_manifests(&(web_with_containers(SERVER) + &hpa), &["replicas=2", "hpa.min=2"]);
+    assert_eq!((patch.file_names(), patch.web_value("replicas")), (vec!["hpa-web.yaml"], "2"));
+    assert!(patch.file_text("hpa-web.yaml").ends_with("spec:\n  minReplicas: 2\n  maxReplicas: 2\n"));
+    let keda = flow_manifest("keda.sh/v1alpha1", "ScaledObject", "name: web", &format!("spec: {{{target}}}"));
+    let patch = patch_manifests(&(web_with_containers(SERVER) + &keda), &["replicas=2"]);
+    assert_eq!(patch.file_text("scaledobject-web.yaml"), "\n- op: add\n  path: /spec/minReplicaCount\n  value: 2\n");
 }
 
 #[test]
@@ -252,21 +281,23 @@ fn the_new_replicas_of_a_healthy_live_workload_start() {
     let status =
         "status: {observedGeneration: 1, replicas: 1, readyReplicas: 1, availableReplicas: 1}, spec: {replicas: 1,";
     for kind in ["Deployment", "StatefulSet"] {
-        let live = web(SERVER).replacen("spec: {", status, 1).replace("Deployment", kind);
-        let patch = patched(&live, &["replicas=2"]);
-        assert_eq!([patch.value("replicas"), patch.value("pods")], ["2", "unset"], "{kind}");
+        let live = web_with_containers(SERVER).replacen("spec: {", status, 1).replace("Deployment", kind);
+        let patch = patch_manifests(&live, &["replicas=2"]);
+        assert_eq!([patch.web_value("replicas"), patch.web_value("pods")], ["2", "unset"], "{kind}");
         let target = format!("spec: {{scaleTargetRef: {{kind: {kind}, name: web}}, maxReplicas: 5}}");
-        let scaled = patched(
-            &(live + &object("autoscaling/v2", "HorizontalPodAutoscaler", "name: web", &target)),
+        let scaled = patch_manifests(
+            &(live + &flow_manifest("autoscaling/v2", "HorizontalPodAutoscaler", "name: web", &target)),
             &["replicas=2"],
         );
-        assert_eq!([scaled.value("replicas"), scaled.value("pods")], ["2", "unset"], "{kind}");
+        assert_eq!([scaled.web_value("replicas"), scaled.web_value("pods")], ["2", "unset"], "{kind}");
     }
 }
 
 #[test]
 fn a_spread_constraint_has_the_fields_of_the_clusters_version_and_keeps_the_others() {
-    let file = |minor| patched_on(minor, &web(SERVER), &["spread='hosts'"]).file("deployment-web.yaml");
+    let file = |minor| {
+        patch_on_minor(minor, &web_with_containers(SERVER), &["spread='hosts'"]).file_text("deployment-web.yaml")
+    };
     let has = |minor| ["nodeTaintsPolicy: Honor", "- pod-template-hash"].map(|field| file(minor).contains(field));
     assert_eq!([has(25), has(26), has(27)], [[false, false], [true, false], [true, true]]);
     for (key, operation) in [("kubernetes.io/hostname", "Constraints/0/whenUnsatisfiable"), ("rack", "Constraints/-")] {
@@ -274,11 +305,14 @@ fn a_spread_constraint_has_the_fields_of_the_clusters_version_and_keeps_the_othe
             "topologySpreadConstraints: [{{maxSkew: 1, topologyKey: {key}, whenUnsatisfiable: ScheduleAnyway, \
              labelSelector: {{matchLabels: {{app: web}}}}}}], containers: [{SERVER}]"
         );
-        let patch = patched(&deployment("web", "", &soft), &["spread='hosts'"]);
-        assert!(patch.file("deployment-web.yaml").contains(operation), "{key}");
-        assert_eq!([patch.value("spread"), patch.value("node_taints_policy")], ["\"hosts\"", "\"Honor\""]);
+        let patch = patch_manifests(&deployment("web", "", &soft), &["spread='hosts'"]);
+        assert!(patch.file_text("deployment-web.yaml").contains(operation), "{key}");
+        assert_eq!([patch.web_value("spread"), patch.web_value("node_taints_policy")], ["\"hosts\"", "\"Honor\""]);
     }
-    assert_eq!(patched(&web(SERVER), &["spread='one-per-host'"]).value("spread"), "\"one-per-host\"");
+    assert_eq!(
+        patch_manifests(&web_with_containers(SERVER), &["spread='one-per-host'"]).web_value("spread"),
+        "\"one-per-host\""
+    );
 }
 
 #[test]
@@ -290,44 +324,54 @@ fn load_balancer_settings_go_to_the_service_and_the_namespace() {
             + &service(&metadata, &format!("type: LoadBalancer, {spec}{CLUSTER_IP}"))
     };
     let classic = behind(&format!("{aws}internal: 'true'"), "externalTrafficPolicy: Local, ");
-    let patch = patched(&classic, &["load_balancer.draining='60s'", "load_balancer.external_traffic_policy='Cluster'"]);
+    let patch =
+        patch_manifests(&classic, &["load_balancer.draining='60s'", "load_balancer.external_traffic_policy='Cluster'"]);
     assert_eq!(
-        [patch.value("load_balancer.draining"), patch.value("load_balancer.external_traffic_policy")],
+        [patch.web_value("load_balancer.draining"), patch.web_value("load_balancer.external_traffic_policy")],
         ["\"60s\"", "unset"]
     );
-    assert!(!patch.draft.objects[0].restarts_pods && !patch.file("service-web.yaml").contains("null"));
+    assert!(!patch.draft.objects[0].restarts_pods && !patch.file_text("service-web.yaml").contains("null"));
 
     let nlb = behind(&format!("{aws}type: nlb-ip, {aws}target-group-attributes: stickiness.enabled=true"), "");
-    let patch = patched(&nlb, &["load_balancer.draining='60s'", "load_balancer.on_down='keep'"]);
+    let patch = patch_manifests(&nlb, &["load_balancer.draining='60s'", "load_balancer.on_down='keep'"]);
     assert!(
         patch
-            .file("service-web.yaml")
+            .file_text("service-web.yaml")
             .contains("stickiness.enabled=true,deregistration_delay.timeout_seconds=60,target_")
     );
     let gate = ["load_balancer.readiness_gate=true"];
-    assert!(patched(&nlb, &gate).manual().contains("kubectl label namespace"));
-    let namespace = object("v1", "Namespace", "name: default", "spec: {}");
-    assert_eq!(patched(&(nlb + &namespace), &gate).value("load_balancer.readiness_gate"), "true");
+    assert!(patch_manifests(&nlb, &gate).manual_instruction().contains("kubectl label namespace"));
+    let namespace = flow_manifest("v1", "Namespace", "name: default", "spec: {}");
+    assert_eq!(patch_manifests(&(nlb + &namespace), &gate).web_value("load_balancer.readiness_gate"), "true");
 }
 
 #[test]
 fn an_injected_proxy_is_configured_with_annotations() {
     for mark in ["sidecar.istio.io/inject: 'true'", "linkerd.io/inject: enabled"] {
         let meshed = deployment("web", mark, &format!("containers: [{SERVER}]"));
-        assert_eq!(patched(&meshed, &["sidecar.native=true"]).value("sidecar"), "{ native = true }");
-        assert_eq!(patched(&meshed, &["sidecar.pre_stop='20s'"]).value("sidecar"), "{ pre_stop = \"20s\" }");
+        assert_eq!(patch_manifests(&meshed, &["sidecar.native=true"]).web_value("sidecar"), "{ native = true }");
+        assert_eq!(
+            patch_manifests(&meshed, &["sidecar.pre_stop='20s'"]).web_value("sidecar"),
+            "{ pre_stop = \"20s\" }"
+        );
     }
 }
 
 #[test]
-fn managed_objects_say_where_the_change_belongs() {
+fn operator_and_helm_managed_objects_get_a_note_on_where_to_make_the_change() {
     let with = |metadata: &str| {
-        patched(&web(SERVER).replacen("name: web", &format!("name: web, {metadata}"), 1), &["replicas=2"])
+        patch_manifests(
+            &web_with_containers(SERVER).replacen("name: web", &format!("name: web, {metadata}"), 1),
+            &["replicas=2"],
+        )
     };
-    assert!(with("ownerReferences: [{kind: Grafana, name: main}]").manual().contains("in Grafana main"));
+    assert!(with("ownerReferences: [{kind: Grafana, name: main}]").manual_instruction().contains("in Grafana main"));
     let helm = with("labels: {app.kubernetes.io/managed-by: Helm}");
-    assert!(helm.has_note("chart's values") && helm.value("replicas") == "2");
-    assert_eq!(patched(&web(SERVER), &["on_sigterm='drain'"]).draft.outcomes, [Outcome::Unknown]);
+    assert!(helm.has_note("chart's values") && helm.web_value("replicas") == "2");
+    assert_eq!(
+        patch_manifests(&web_with_containers(SERVER), &["on_sigterm='drain'"]).draft.outcomes,
+        [Outcome::Unknown]
+    );
 }
 
 #[test]
@@ -337,7 +381,10 @@ fn file_names_are_unique_and_every_copy_of_an_object_is_patched() {
     let all = ["name: web", "name: web", "name: web, namespace: shop", "name: kustomization, namespace: x"]
         .map(named)
         .concat();
-    let patch = patched(&all, &["replicas=2", "app:shop-web:replicas=2", "app:kustomization:replicas=2"]);
-    assert_eq!(patch.names(), ["deployment-web.yaml", "deployment-shop-web.yaml", "deployment-kustomization.yaml"]);
+    let patch = patch_manifests(&all, &["replicas=2", "app:shop-web:replicas=2", "app:kustomization:replicas=2"]);
+    assert_eq!(
+        patch.file_names(),
+        ["deployment-web.yaml", "deployment-shop-web.yaml", "deployment-kustomization.yaml"]
+    );
     assert_eq!(patch.imported.scenario.matches("\nreplicas = 2").count(), 3);
 }

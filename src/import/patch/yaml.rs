@@ -3,12 +3,12 @@
 use std::fmt::Write;
 
 use crate::config::{escaped, is_unsafe};
-use crate::import::node::{At, Node, Value};
+use crate::import::tree::{YamlNode, YamlRef, YamlValue};
 
 /// The width at which comments are wrapped, in characters.
 const COMMENT_WIDTH: usize = 80;
 /// Words that YAML 1.1, which kubectl reads, takes for a boolean or null unless they are quoted.
-const KEYWORDS: [&str; 9] = ["y", "n", "yes", "no", "on", "off", "true", "false", "null"];
+const YAML_KEYWORDS: [&str; 9] = ["y", "n", "yes", "no", "on", "off", "true", "false", "null"];
 
 /// A YAML value. Patches need no booleans or floats.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,35 +58,35 @@ impl Yaml {
         Yaml::Map(entries.into_iter().map(|(key, value)| Entry::new(key, value)).collect())
     }
 
-    pub(super) fn texts<'t>(texts: impl IntoIterator<Item = &'t str>) -> Yaml {
+    pub(super) fn string_list<'t>(texts: impl IntoIterator<Item = &'t str>) -> Yaml {
         Yaml::List(texts.into_iter().map(Yaml::from).collect())
     }
 
     /// A copy of a part of a manifest. Scalars other than integers become text.
-    pub(super) fn of(at: At<'_>) -> Yaml {
+    pub(super) fn of(at: YamlRef<'_>) -> Yaml {
         match &at.node.value {
-            Value::Scalar { .. } => match at.whole().filter(|_| !at.is_quoted()) {
+            YamlValue::Scalar { .. } => match at.as_int().filter(|_| !at.is_quoted()) {
                 Some(number) => Yaml::Integer(number),
                 None => at.text().map_or(Yaml::Null, Yaml::from),
             },
-            Value::List(_) => Yaml::List(at.items().map(Yaml::of).collect()),
-            Value::Map(_) => Yaml::map(at.entries().map(|(key, value)| (key, Yaml::of(value)))),
+            YamlValue::List(_) => Yaml::List(at.items().map(Yaml::of).collect()),
+            YamlValue::Map(_) => Yaml::map(at.entries().map(|(key, value)| (key, Yaml::of(value)))),
         }
     }
 
     /// The value as the import would read it, with every part on `line`.
-    pub(super) fn to_node(&self, line: u32) -> Node {
-        let scalar = |text: &str, quoted| Value::Scalar { text: text.into(), quoted };
+    pub(super) fn to_node(&self, line: u32) -> YamlNode {
+        let scalar = |text: &str, quoted| YamlValue::Scalar { text: text.into(), quoted };
         let value = match self {
             Yaml::Null => scalar("null", false),
             Yaml::Integer(number) => scalar(&number.to_string(), false),
-            Yaml::Text(text) => scalar(text, !is_plain(text)),
-            Yaml::List(items) => Value::List(items.iter().map(|item| item.to_node(line)).collect()),
+            Yaml::Text(text) => scalar(text, !is_safe_unquoted(text)),
+            Yaml::List(items) => YamlValue::List(items.iter().map(|item| item.to_node(line)).collect()),
             Yaml::Map(entries) => {
-                Value::Map(entries.iter().map(|it| (it.key.as_str().into(), it.value.to_node(line))).collect())
+                YamlValue::Map(entries.iter().map(|it| (it.key.as_str().into(), it.value.to_node(line))).collect())
             }
         };
-        Node { line, value }
+        YamlNode { line, value }
     }
 
     /// The value as a document.
@@ -97,11 +97,11 @@ impl Yaml {
     }
 
     /// The value on one line, unless it needs a block.
-    fn inline(&self) -> Option<String> {
+    fn render_inline(&self) -> Option<String> {
         match self {
             Yaml::Null => Some("null".to_owned()),
             Yaml::Integer(number) => Some(number.to_string()),
-            Yaml::Text(text) => Some(scalar(text)),
+            Yaml::Text(text) => Some(format_scalar(text)),
             Yaml::List(items) => items.is_empty().then(|| "[]".to_owned()),
             Yaml::Map(entries) => entries.is_empty().then(|| "{}".to_owned()),
         }
@@ -119,23 +119,23 @@ impl Yaml {
             Yaml::Map(entries) if !entries.is_empty() => {
                 for (index, entry) in entries.iter().enumerate() {
                     let dashes = dashes_of(index);
-                    text.push_str(&comment(&entry.comment, indent - dashes.len()));
-                    let value = entry.value.inline().map(|value| format!(" {value}")).unwrap_or_default();
-                    let _ = writeln!(text, "{dashes:>indent$}{}:{value}", scalar(&entry.key));
+                    text.push_str(&format_comment(&entry.comment, indent - dashes.len()));
+                    let value = entry.value.render_inline().map(|value| format!(" {value}")).unwrap_or_default();
+                    let _ = writeln!(text, "{dashes:>indent$}{}:{value}", format_scalar(&entry.key));
                     if value.is_empty() {
                         entry.value.write(text, indent + 2, "");
                     }
                 }
             }
             Yaml::Null | Yaml::Integer(_) | Yaml::Text(_) | Yaml::List(_) | Yaml::Map(_) => {
-                let _ = writeln!(text, "{dashes:>indent$}{}", self.inline().unwrap_or_default());
+                let _ = writeln!(text, "{dashes:>indent$}{}", self.render_inline().unwrap_or_default());
             }
         }
     }
 }
 
 /// Comment lines at column `indent`. They are also valid in a shell script.
-pub(super) fn comment(text: &str, indent: usize) -> String {
+pub(super) fn format_comment(text: &str, indent: usize) -> String {
     let mut lines: Vec<String> = Vec::new();
     for word in escaped(text).split(' ').filter(|word| !word.is_empty()) {
         match lines.last_mut().filter(|line| line.len() + 1 + word.len() <= COMMENT_WIDTH) {
@@ -147,14 +147,14 @@ pub(super) fn comment(text: &str, indent: usize) -> String {
 }
 
 /// Whether every YAML version reads the text as a string without quotes.
-fn is_plain(text: &str) -> bool {
+fn is_safe_unquoted(text: &str) -> bool {
     text.starts_with(|c: char| c.is_ascii_alphabetic() || c == '/')
         && text.chars().all(|c| c.is_ascii_alphanumeric() || "-_./~=".contains(c))
-        && !KEYWORDS.iter().any(|word| word.eq_ignore_ascii_case(text))
+        && !YAML_KEYWORDS.iter().any(|word| word.eq_ignore_ascii_case(text))
 }
 
-fn scalar(text: &str) -> String {
-    if is_plain(text) {
+fn format_scalar(text: &str) -> String {
+    if is_safe_unquoted(text) {
         return text.to_owned();
     }
     let mut quoted = String::from('"');
@@ -174,20 +174,20 @@ mod tests {
     use proptest::test_runner::RngSeed;
 
     use super::*;
-    use crate::import::yaml::documents;
+    use crate::import::yaml::parse_documents;
 
-    fn text() -> impl Strategy<Value = String> {
+    fn arbitrary_text() -> impl Strategy<Value = String> {
         prop_oneof!["[a-z/][a-z0-9./=-]{0,5}", "(?i)(yes|no|null|~|0x1f|1e3|010|)", "[ -~\n\t]{0,8}", "(?s).{0,5}"]
     }
 
-    fn value() -> impl Strategy<Value = Yaml> {
+    fn arbitrary_yaml() -> impl Strategy<Value = Yaml> {
         let leaf = prop_oneof![
             Just(Yaml::Null),
             any::<i32>().prop_map(|it| Yaml::Integer(it.into())),
-            text().prop_map(Yaml::Text)
+            arbitrary_text().prop_map(Yaml::Text)
         ];
         leaf.prop_recursive(4, 24, 4, |inner| {
-            let entries = prop::collection::btree_map(text(), (inner.clone(), text()), 0..4);
+            let entries = prop::collection::btree_map(arbitrary_text(), (inner.clone(), arbitrary_text()), 0..4);
             let entry = |(key, (value, comment))| Entry { key, value, comment };
             prop_oneof![
                 prop::collection::vec(inner, 0..4).prop_map(Yaml::List),
@@ -200,18 +200,20 @@ mod tests {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
         #[test]
-        fn any_value_reads_back_unchanged_whatever_its_comments(value in value()) {
+        fn any_value_reads_back_unchanged_whatever_its_comments(value in arbitrary_yaml()) {
             let value = Yaml::map([("root", value)]);
             let text = value.render();
-            let parsed = documents(&text, 1, &mut Vec::new()).map_err(|it| TestCaseError::fail(format!("{it:?}\n{text}")))?;
-            let read = |node: &Node| Yaml::of(At { file: 0, node });
+            let parsed = parse_documents(
+                &text, 1, &mut Vec::new()
+            ).map_err(|it| TestCaseError::fail(format!("{it:?}\n{text}")))?;
+            let read = |node: &YamlNode| Yaml::of(YamlRef { file: 0, node });
             prop_assert_eq!(parsed.iter().map(read).collect::<Vec<_>>(), [read(&value.to_node(1))], "{}", text);
         }
     }
 
     #[test]
     fn text_that_yaml_1_1_would_convert_is_quoted_and_a_comment_precedes_its_list_item() {
-        let first = Entry { comment: "Why.\n".to_owned(), ..Entry::new("a", Yaml::texts(["on", "10", "web"])) };
+        let first = Entry { comment: "Why.\n".to_owned(), ..Entry::new("a", Yaml::string_list(["on", "10", "web"])) };
         let value = Yaml::List(vec![Yaml::Map(vec![first, Entry::new("b", 10)])]);
         assert_eq!(value.render(), "# Why.\\n\n- a:\n    - \"on\"\n    - \"10\"\n    - web\n  b: 10\n");
     }

@@ -3,23 +3,23 @@
 use super::*;
 
 /// Imports a Deployment with these pod spec fields, and returns the value of `key` in `[app.web]`.
-fn of_pod(pod: &str, key: &str) -> Option<String> {
-    value(&imported(&deployment(pod, "")), "[app.web]", key)
+fn value_for_pod_spec(pod: &str, key: &str) -> Option<String> {
+    row_value(&import_text(&deployment(pod, "")), "[app.web]", key)
 }
 
-fn of_spec(kind: &str, spec: &str, key: &str) -> Option<String> {
-    value(&imported(&workload(kind, "", spec)), "[app.web]", key)
+fn value_for_workload_spec(kind: &str, spec: &str, key: &str) -> Option<String> {
+    row_value(&import_text(&workload(kind, "", spec)), "[app.web]", key)
 }
 
-fn text(value: &str) -> Option<String> {
+fn some_string(value: &str) -> Option<String> {
     Some(value.to_owned())
 }
 
 #[test]
-fn replicas_are_one_unless_said_and_a_variable_is_told() {
-    assert_eq!(of_spec("Deployment", "", "replicas"), text("1"));
-    assert_eq!(of_spec("Deployment", "  replicas: 3\n", "replicas"), text("3"));
-    let found = imported(&deployment("", "  replicas: ${REPLICAS}\n"));
+fn replicas_default_to_one_and_an_unsubstituted_variable_is_marked_assumed() {
+    assert_eq!(value_for_workload_spec("Deployment", "", "replicas"), some_string("1"));
+    assert_eq!(value_for_workload_spec("Deployment", "  replicas: 3\n", "replicas"), some_string("3"));
+    let found = import_text(&deployment("", "  replicas: ${REPLICAS}\n"));
     assert!(found.scenario.contains("replicas = 1  # assumed: `spec.replicas` is not a number"), "{}", found.scenario);
 }
 
@@ -32,36 +32,48 @@ fn requests_are_summed_and_the_largest_init_container_counts_alone() {
         one("0.2", "64Mi"),
         one("50m", "1Gi")
     );
-    assert_eq!((of_pod(&pod, "cpu"), of_pod(&pod, "memory")), (text("300"), text("1024")));
+    assert_eq!(
+        (value_for_pod_spec(&pod, "cpu"), value_for_pod_spec(&pod, "memory")),
+        (some_string("300"), some_string("1024"))
+    );
     // A missing request defaults to the limit, or to 0 without one.
-    assert_eq!(of_pod("containers: [{name: a, resources: {limits: {cpu: 1}}}]", "cpu"), text("1000"));
-    assert_eq!(of_pod("", "cpu"), text("0"));
+    assert_eq!(
+        value_for_pod_spec("containers: [{name: a, resources: {limits: {cpu: 1}}}]", "cpu"),
+        some_string("1000")
+    );
+    assert_eq!(value_for_pod_spec("", "cpu"), some_string("0"));
     let range = "---\napiVersion: v1\nkind: LimitRange\nmetadata: {name: x}\nspec: {limits: [{type: Container, defaultRequest: {cpu: 50m}}]}\n";
-    assert_eq!(value(&imported(&(deployment("", "") + range)), "[app.web]", "cpu"), text("50"));
+    assert_eq!(row_value(&import_text(&(deployment("", "") + range)), "[app.web]", "cpu"), some_string("50"));
 }
 
 #[test]
-fn the_slowest_probe_of_several_containers_stands_for_the_pod() {
+fn slowest_probe_among_the_containers_is_used_for_the_pod() {
     let pod = "containers: [{name: a, readinessProbe: {periodSeconds: 2}}, {name: b, readinessProbe: {initialDelaySeconds: 30, failureThreshold: 5}}]";
-    assert_eq!(of_pod(pod, "readiness"), text("{ initial_delay = \"30s\", failure_threshold = 5 }"));
-    assert_eq!(of_pod("containers: [{name: a, livenessProbe: {tcpSocket: {port: 1}}}]", "liveness"), text("{}"));
+    assert_eq!(value_for_pod_spec(pod, "readiness"), some_string("{ initial_delay = \"30s\", failure_threshold = 5 }"));
+    assert_eq!(
+        value_for_pod_spec("containers: [{name: a, livenessProbe: {tcpSocket: {port: 1}}}]", "liveness"),
+        some_string("{}")
+    );
 }
 
 #[test]
-fn hooks_and_grace_are_taken_and_an_estimate_stays_within_the_grace() {
+fn pre_stop_is_imported_and_an_estimate_stays_within_the_grace_period() {
     let hook = |command: &str, rest: &str| {
         format!("{rest}containers: [{{name: a, lifecycle: {{preStop: {{exec: {{command: [sh, -c, '{command}']}}}}}}}}]")
     };
-    assert_eq!(of_pod(&hook("sleep 15", ""), "pre_stop"), text("\"15s\""));
-    assert_eq!(of_pod(&hook("/bin/leave", ""), "pre_stop"), text("\"5s\""));
-    assert_eq!(of_pod(&hook("/bin/leave", "terminationGracePeriodSeconds: 4, "), "pre_stop"), text("\"2s\""));
-    let none = imported(&deployment(&hook("/bin/leave", "terminationGracePeriodSeconds: 0, "), ""));
-    assert!(loses(&none, "preStop") && value(&none, "[app.web]", "grace") == text("\"0s\""));
+    assert_eq!(value_for_pod_spec(&hook("sleep 15", ""), "pre_stop"), some_string("\"15s\""));
+    assert_eq!(value_for_pod_spec(&hook("/bin/leave", ""), "pre_stop"), some_string("\"5s\""));
+    assert_eq!(
+        value_for_pod_spec(&hook("/bin/leave", "terminationGracePeriodSeconds: 4, "), "pre_stop"),
+        some_string("\"2s\"")
+    );
+    let none = import_text(&deployment(&hook("/bin/leave", "terminationGracePeriodSeconds: 0, "), ""));
+    assert!(lists_unsupported(&none, "preStop") && row_value(&none, "[app.web]", "grace") == some_string("\"0s\""));
 }
 
 #[test]
-fn whoever_writes_a_change_back_learns_of_the_apps_own_container_hook_and_budget() {
-    let of = |pod: &str, more: &str| imported(&(deployment(pod, "") + more)).workloads.remove(0);
+fn workload_record_names_the_serving_container_its_hook_and_its_pdb() {
+    let of = |pod: &str, more: &str| import_text(&(deployment(pod, "") + more)).workloads.remove(0);
     let leaves = "lifecycle: {preStop: {exec: {command: [/bin/leave]}}}";
     let pod = format!("containers: [{{name: istio-proxy}}, {{name: server, {leaves}}}]");
     let budget = "---\napiVersion: policy/v1\nkind: PodDisruptionBudget\nmetadata: {name: one}\n\
@@ -74,8 +86,8 @@ fn whoever_writes_a_change_back_learns_of_the_apps_own_container_hook_and_budget
 }
 
 #[test]
-fn the_proxy_of_a_mesh_stands_beside_its_app() {
-    let beside = |text: &str| value(&imported(text), "[app.web]", "sidecar");
+fn service_mesh_proxy_is_imported_as_a_sidecar() {
+    let beside = |text: &str| row_value(&import_text(text), "[app.web]", "sidecar");
     let marked = |marks: &str| {
         deployment("", "").replace(
             "metadata: {labels: {app: web}}",
@@ -83,43 +95,55 @@ fn the_proxy_of_a_mesh_stands_beside_its_app() {
         )
     };
     assert_eq!(beside(&marked("")), None);
-    assert_eq!(beside(&marked("sidecar.istio.io/inject: 'true'")), text("{ pre_stop = \"5s\" }"));
+    assert_eq!(beside(&marked("sidecar.istio.io/inject: 'true'")), some_string("{ pre_stop = \"5s\" }"));
     let waits = "linkerd.io/inject: enabled, config.alpha.linkerd.io/proxy-wait-before-exit-seconds: '20'";
-    assert_eq!(beside(&marked(waits)), text("{ pre_stop = \"20s\" }"));
+    assert_eq!(beside(&marked(waits)), some_string("{ pre_stop = \"20s\" }"));
     // The namespace label enables injection for all pods, and a pod's annotation overrides it.
     let space = "---\napiVersion: v1\nkind: Namespace\nmetadata: {name: default, labels: {istio-injection: enabled}}\n";
-    assert_eq!(beside(&(marked("") + space)), text("{ pre_stop = \"5s\" }"));
+    assert_eq!(beside(&(marked("") + space)), some_string("{ pre_stop = \"5s\" }"));
     assert_eq!(beside(&(marked("sidecar.istio.io/inject: 'false'") + space)), None);
     let node = "---\napiVersion: v1\nkind: Node\nmetadata: {name: a}\nstatus: {nodeInfo: {kubeletVersion: v1.33.4}}\n";
-    assert_eq!(beside(&(marked("") + space + node)), text("{ native = true }"));
+    assert_eq!(beside(&(marked("") + space + node)), some_string("{ native = true }"));
     let live = "containers: [{name: web}, {name: linkerd-proxy}]";
-    assert_eq!((of_pod(live, "sidecar"), loses(&imported(&deployment(live, "")), "containers")), (text("{}"), false));
+    assert_eq!(
+        (value_for_pod_spec(live, "sidecar"), lists_unsupported(&import_text(&deployment(live, "")), "containers")),
+        (some_string("{}"), false)
+    );
     let native = "containers: [{name: web}], initContainers: [{name: istio-proxy, restartPolicy: Always}]";
-    assert_eq!(of_pod(native, "sidecar"), text("{ native = true }"));
-    assert_eq!(of_pod("containers: [{name: istio-proxy}]", "sidecar"), None, "a gateway");
+    assert_eq!(value_for_pod_spec(native, "sidecar"), some_string("{ native = true }"));
+    assert_eq!(value_for_pod_spec("containers: [{name: istio-proxy}]", "sidecar"), None, "a gateway");
 }
 
 #[test]
-fn pods_keep_apart_as_their_rules_say() {
+fn anti_affinity_and_topology_spread_constraints_are_imported() {
     let anti = |key: &str, label: &str| {
         format!(
             "affinity: {{podAntiAffinity: {{requiredDuringSchedulingIgnoredDuringExecution: [{{topologyKey: {key}, labelSelector: {{matchLabels: {{app: {label}}}}}}}]}}}}"
         )
     };
-    assert_eq!(of_pod(&anti("kubernetes.io/hostname", "web"), "spread"), text("\"one-per-host\""));
+    assert_eq!(value_for_pod_spec(&anti("kubernetes.io/hostname", "web"), "spread"), some_string("\"one-per-host\""));
     assert_eq!(
-        of_pod(&anti("topology.kubernetes.io/zone", "web"), "pod_anti_affinity"),
-        text("[{ apps = [\"web\"], topology = \"topology.kubernetes.io/zone\" }]")
+        value_for_pod_spec(&anti("topology.kubernetes.io/zone", "web"), "pod_anti_affinity"),
+        some_string("[{ apps = [\"web\"], topology = \"topology.kubernetes.io/zone\" }]")
     );
-    assert!(loses(&imported(&deployment(&anti("kubernetes.io/hostname", "cache"), "")), "podAntiAffinity"));
+    assert!(lists_unsupported(
+        &import_text(&deployment(&anti("kubernetes.io/hostname", "cache"), "")),
+        "podAntiAffinity"
+    ));
     let even = "topologySpreadConstraints: [{maxSkew: 2, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: DoNotSchedule, labelSelector: {matchLabels: {app: web}}}]";
-    assert_eq!((of_pod(even, "spread"), of_pod(even, "max_skew")), (text("\"hosts\""), text("2")));
+    assert_eq!(
+        (value_for_pod_spec(even, "spread"), value_for_pod_spec(even, "max_skew")),
+        (some_string("\"hosts\""), some_string("2"))
+    );
     let honours = even.replace("maxSkew: 2", "maxSkew: 2, nodeTaintsPolicy: Honor");
-    assert_eq!((of_pod(even, "node_taints_policy"), of_pod(&honours, "node_taints_policy")), (None, text("\"Honor\"")));
+    assert_eq!(
+        (value_for_pod_spec(even, "node_taints_policy"), value_for_pod_spec(&honours, "node_taints_policy")),
+        (None, some_string("\"Honor\""))
+    );
 }
 
 #[test]
-fn volumes_bind_to_a_zone_to_a_node_or_to_nothing() {
+fn volumes_restrict_pods_to_a_zone_to_a_node_or_not_at_all() {
     let claim = |mode: &str, class: &str| {
         format!(
             "---\napiVersion: v1\nkind: PersistentVolumeClaim\nmetadata: {{name: data}}\nspec: {{accessModes: [{mode}], storageClassName: {class}}}\n"
@@ -127,66 +151,75 @@ fn volumes_bind_to_a_zone_to_a_node_or_to_nothing() {
     };
     let class = "---\napiVersion: storage.k8s.io/v1\nkind: StorageClass\nmetadata: {name: local}\nprovisioner: kubernetes.io/no-provisioner\n";
     let pod = deployment("volumes: [{name: d, persistentVolumeClaim: {claimName: data}}]", "");
-    let volume = |files: String| value(&imported(&files), "[app.web]", "volume");
-    assert_eq!(volume(pod.clone()), text("{}"));
-    assert_eq!(volume(pod.clone() + &claim("ReadWriteMany", "efs")), text("\"none\""));
-    assert_eq!(volume(pod.clone() + &claim("ReadWriteOnce", "local") + class), text("{ binds = \"node\" }"));
+    let volume = |files: String| row_value(&import_text(&files), "[app.web]", "volume");
+    assert_eq!(volume(pod.clone()), some_string("{}"));
+    assert_eq!(volume(pod.clone() + &claim("ReadWriteMany", "efs")), some_string("\"none\""));
+    assert_eq!(volume(pod.clone() + &claim("ReadWriteOnce", "local") + class), some_string("{ binds = \"node\" }"));
     let templates = "  volumeClaimTemplates: [{metadata: {name: d}, spec: {accessModes: [ReadWriteOnce]}}]\n";
-    assert_eq!(of_spec("StatefulSet", templates, "volume"), text("{}"));
-    assert_eq!(of_pod("volumes: [{name: tmp, emptyDir: {}}]", "local_data"), text("true"));
+    assert_eq!(value_for_workload_spec("StatefulSet", templates, "volume"), some_string("{}"));
+    assert_eq!(value_for_pod_spec("volumes: [{name: tmp, emptyDir: {}}]", "local_data"), some_string("true"));
 }
 
 #[test]
-fn rollouts_priorities_and_ports_have_their_keys() {
+fn update_strategy_priority_and_host_ports_are_imported() {
     let rolling = "  strategy: {rollingUpdate: {maxSurge: 0, maxUnavailable: 25%}}\n  minReadySeconds: 5\n";
     assert_eq!(
-        of_spec("Deployment", rolling, "rollout"),
-        text("{ max_surge = 0, max_unavailable = \"25%\", min_ready = \"5s\" }")
+        value_for_workload_spec("Deployment", rolling, "rollout"),
+        some_string("{ max_surge = 0, max_unavailable = \"25%\", min_ready = \"5s\" }")
     );
-    assert_eq!(of_spec("Deployment", "  strategy: {type: Recreate}\n", "rollout"), text("{ type = \"Recreate\" }"));
-    assert_eq!(of_spec("StatefulSet", "  podManagementPolicy: Parallel\n", "pod_management"), text("\"Parallel\""));
-    assert_eq!(of_pod("priorityClassName: system-cluster-critical", "critical"), text("true"));
+    assert_eq!(
+        value_for_workload_spec("Deployment", "  strategy: {type: Recreate}\n", "rollout"),
+        some_string("{ type = \"Recreate\" }")
+    );
+    assert_eq!(
+        value_for_workload_spec("StatefulSet", "  podManagementPolicy: Parallel\n", "pod_management"),
+        some_string("\"Parallel\"")
+    );
+    assert_eq!(value_for_pod_spec("priorityClassName: system-cluster-critical", "critical"), some_string("true"));
     let class = "---\napiVersion: scheduling.k8s.io/v1\nkind: PriorityClass\nmetadata: {name: high}\nvalue: 1000\n";
     assert_eq!(
-        value(&imported(&(deployment("priorityClassName: high", "") + class)), "[app.web]", "priority"),
-        text("1000")
+        row_value(&import_text(&(deployment("priorityClassName: high", "") + class)), "[app.web]", "priority"),
+        some_string("1000")
     );
-    assert_eq!(of_pod("hostNetwork: true", "host_network"), text("true"));
+    assert_eq!(value_for_pod_spec("hostNetwork: true", "host_network"), some_string("true"));
     assert_eq!(
-        of_pod("containers: [{name: a, ports: [{containerPort: 80, hostPort: 80}]}]", "host_port"),
-        text("true")
+        value_for_pod_spec("containers: [{name: a, ports: [{containerPort: 80, hostPort: 80}]}]", "host_port"),
+        some_string("true")
     );
 }
 
 #[test]
-fn budgets_find_their_pods_alone_together_or_not_at_all() {
+fn pdb_can_select_one_workload_several_or_none() {
     let budget = |labels: &str, rule: &str| {
         format!(
             "---\napiVersion: policy/v1\nkind: PodDisruptionBudget\nmetadata: {{name: b}}\nspec: {{{rule}, selector: {{matchLabels: {{{labels}}}}}}}\n"
         )
     };
-    let found = imported(&(deployment("", "") + &budget("app: web", "minAvailable: 50%")));
-    assert_eq!(value(&found, "[app.web]", "pdb"), text("{ min_available = \"50%\" }"));
-    assert!(loses(&imported(&(deployment("", "") + &budget("app: other", "minAvailable: 1"))), "PodDisruptionBudget"));
+    let found = import_text(&(deployment("", "") + &budget("app: web", "minAvailable: 50%")));
+    assert_eq!(row_value(&found, "[app.web]", "pdb"), some_string("{ min_available = \"50%\" }"));
+    assert!(lists_unsupported(
+        &import_text(&(deployment("", "") + &budget("app: other", "minAvailable: 1"))),
+        "PodDisruptionBudget"
+    ));
     let two = deployment("", "") + &deployment("", "").replace("name: web}", "name: web2}");
-    let found = imported(&(two + &budget("app: web", "maxUnavailable: 1")));
-    assert_eq!(value(&found, "[[budget]]", "apps"), text("[\"web\", \"web2\"]"));
+    let found = import_text(&(two + &budget("app: web", "maxUnavailable: 1")));
+    assert_eq!(row_value(&found, "[[budget]]", "apps"), some_string("[\"web\", \"web2\"]"));
 }
 
 #[test]
-fn a_budget_over_an_operators_pods_finds_its_resource() {
+fn pdb_for_operator_pods_is_matched_to_the_custom_resource() {
     let files = "apiVersion: monitoring.coreos.com/v1\nkind: Prometheus\nmetadata: {name: k8s, namespace: mon}\nspec: {replicas: 2, resources: {requests: {memory: 400Mi}}}\n---\n\
                  apiVersion: policy/v1\nkind: PodDisruptionBudget\nmetadata: {name: p, namespace: mon}\nspec: {minAvailable: 1, selector: {matchLabels: {app.kubernetes.io/name: prometheus, prometheus: k8s}}}\n";
-    let found = imported(files);
-    let of = |key: &str| value(&found, "[app.prometheus-k8s]", key);
+    let found = import_text(files);
+    let of = |key: &str| row_value(&found, "[app.prometheus-k8s]", key);
     assert_eq!(
         [of("kind"), of("replicas"), of("memory"), of("pdb")],
-        ["\"StatefulSet\"", "2", "400", "{ min_available = 1 }"].map(text)
+        ["\"StatefulSet\"", "2", "400", "{ min_available = 1 }"].map(some_string)
     );
 }
 
 #[test]
-fn autoscalers_old_and_new_set_their_target_and_the_replicas() {
+fn hpa_v1_and_v2_set_the_cpu_target_and_the_replicas() {
     let pod = deployment("containers: [{name: a, resources: {requests: {cpu: 100m}}}]", "");
     let hpa = |version: &str, spec: &str| {
         format!(
@@ -195,16 +228,16 @@ fn autoscalers_old_and_new_set_their_target_and_the_replicas() {
     };
     let new = "metrics: [{type: Resource, resource: {name: cpu, target: {type: Utilization, averageUtilization: 70}}}]";
     for text in [hpa("v1", "targetCPUUtilizationPercentage: 70"), hpa("v2", new)] {
-        let found = imported(&(pod.clone() + &text));
-        assert_eq!(value(&found, "[app.web]", "hpa"), Some("{ min = 2, max = 9, target_cpu = 0.70 }".to_owned()));
-        assert_eq!(value(&found, "[app.web]", "replicas"), Some("2".to_owned()));
+        let found = import_text(&(pod.clone() + &text));
+        assert_eq!(row_value(&found, "[app.web]", "hpa"), Some("{ min = 2, max = 9, target_cpu = 0.70 }".to_owned()));
+        assert_eq!(row_value(&found, "[app.web]", "replicas"), Some("2".to_owned()));
     }
     // Pods without CPU requests cannot be scaled on CPU utilization.
-    assert!(loses(&imported(&(deployment("", "") + &hpa("v2", new))), "HorizontalPodAutoscaler"));
+    assert!(lists_unsupported(&import_text(&(deployment("", "") + &hpa("v2", new))), "HorizontalPodAutoscaler"));
 }
 
 #[test]
-fn webhooks_are_taken_where_an_upgrade_writes_what_they_are_asked_about() {
+fn webhook_is_imported_only_if_it_intercepts_writes_of_an_upgrade() {
     let webhook = |rule: &str| {
         format!(
             "---\napiVersion: admissionregistration.k8s.io/v1\nkind: ValidatingWebhookConfiguration\nmetadata: {{name: w}}\nwebhooks: [{{name: v.example.com, clientConfig: {{service: {{name: web, namespace: default}}}}, rules: [{{{rule}}}], namespaceSelector: {{matchExpressions: [{{key: kubernetes.io/metadata.name, operator: NotIn, values: [kube-system]}}]}}}}]\n"
@@ -214,15 +247,15 @@ fn webhooks_are_taken_where_an_upgrade_writes_what_they_are_asked_about() {
         deployment("", "").replace("name: web}", "name: dns, namespace: kube-system}").replace("app: web", "app: dns");
     let files = deployment("", "") + &dns + &service("");
     let pods = "apiGroups: [''], operations: [CREATE], resources: [pods]";
-    let found = imported(&(files.clone() + &webhook(pods)));
-    assert_eq!(value(&found, "[[webhook]]", "rules"), text("[\"CREATE pods\"]"));
-    assert_eq!(value(&found, "[[webhook]]", "exempt"), text("[\"dns\"]"));
-    let found = imported(&(files + &webhook("apiGroups: [networking.k8s.io], operations: ['*'], resources: ['*']")));
-    assert_eq!(value(&found, "[[webhook]]", "rules"), None);
+    let found = import_text(&(files.clone() + &webhook(pods)));
+    assert_eq!(row_value(&found, "[[webhook]]", "rules"), some_string("[\"CREATE pods\"]"));
+    assert_eq!(row_value(&found, "[[webhook]]", "exempt"), some_string("[\"dns\"]"));
+    let found = import_text(&(files + &webhook("apiGroups: [networking.k8s.io], operations: ['*'], resources: ['*']")));
+    assert_eq!(row_value(&found, "[[webhook]]", "rules"), None);
 }
 
 #[test]
-fn live_pods_without_a_workload_are_apps_of_their_owner_or_bare() {
+fn pods_without_a_workload_are_grouped_by_owner_or_imported_as_bare_pods() {
     let pod = |name: &str, owner: &str, more: &str| {
         format!(
             "---\napiVersion: v1\nkind: Pod\nmetadata: {{name: {name}, labels: {{app: {name}}}{owner}}}\nspec: {{containers: [{{name: a}}]}}\n{more}"
@@ -233,18 +266,18 @@ fn live_pods_without_a_workload_are_apps_of_their_owner_or_bare() {
         + &pod("a-1", owned, "")
         + &pod("alone", "", "")
         + &pod("over", "", "status: {phase: Succeeded}\n");
-    let found = imported(&files);
-    assert_eq!(value(&found, "[app.okewls]", "replicas"), text("2"));
-    assert_eq!(value(&found, "[app.okewls]", "kind"), text("\"StatefulSet\""));
-    assert_eq!(value(&found, "[app.alone]", "kind"), text("\"Pod\""));
-    assert_eq!(value(&found, "[app.over]", "replicas"), None);
+    let found = import_text(&files);
+    assert_eq!(row_value(&found, "[app.okewls]", "replicas"), some_string("2"));
+    assert_eq!(row_value(&found, "[app.okewls]", "kind"), some_string("\"StatefulSet\""));
+    assert_eq!(row_value(&found, "[app.alone]", "kind"), some_string("\"Pod\""));
+    assert_eq!(row_value(&found, "[app.over]", "replicas"), None);
     // A pod that an imported workload selects belongs to that workload.
-    let found = imported(&(deployment("", "") + &pod("web", "", "")));
+    let found = import_text(&(deployment("", "") + &pod("web", "", "")));
     assert_eq!(found.apps, 1);
 }
 
 #[test]
-fn what_no_key_can_say_is_noted_where_it_stands() {
+fn unsupported_fields_are_listed_unless_they_have_default_values() {
     for pod in [
         "initContainers: [{name: migrate}]",
         "affinity: {nodeAffinity: {preferredDuringSchedulingIgnoredDuringExecution: [{weight: 1}]}}",
@@ -252,13 +285,13 @@ fn what_no_key_can_say_is_noted_where_it_stands() {
         "containers: [{name: a}, {name: b}]",
         "volumes: [{name: d, hostPath: {path: /data}}]",
     ] {
-        let found = imported(&deployment(pod, ""));
+        let found = import_text(&deployment(pod, ""));
         assert_eq!(found.counts.lost, 1, "{pod}: {}", found.scenario);
     }
-    let headless = imported(&(deployment("", "") + &service(", clusterIP: None")));
-    assert!(loses(&headless, "clusterIP"));
+    let headless = import_text(&(deployment("", "") + &service(", clusterIP: None")));
+    assert!(lists_unsupported(&headless, "clusterIP"));
     // Fields with their default values are not reported.
-    let usual = imported(
+    let usual = import_text(
         &(deployment("schedulerName: default-scheduler", "")
             + &service(", internalTrafficPolicy: Cluster, sessionAffinity: None")),
     );

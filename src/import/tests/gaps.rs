@@ -2,11 +2,12 @@
 //! not reported.
 
 use super::{
-    Files, Imported, Options, Wanted, deployment, import, imported, imported_with, loses, service, value, workload,
+    Files, Imported, Options, Wanted, deployment, import, import_text, import_with_options, lists_unsupported,
+    row_value, service, workload,
 };
 use crate::import::message::{Message, code};
 
-fn ids(found: &Imported) -> Vec<String> {
+fn gap_ids(found: &Imported) -> Vec<String> {
     let json = found.json();
     let gaps = json["gaps"].as_array().unwrap().iter();
     let ids: Vec<String> = gaps.map(|gap| gap["id"].as_str().unwrap().to_owned()).collect();
@@ -15,19 +16,19 @@ fn ids(found: &Imported) -> Vec<String> {
     ids
 }
 
-fn gaps(text: &str) -> Vec<String> {
-    ids(&imported(text))
+fn import_gap_ids(text: &str) -> Vec<String> {
+    gap_ids(&import_text(text))
 }
 
-fn object(api: &str, kind: &str, metadata: &str, rest: &str) -> String {
+fn flow_manifest(api: &str, kind: &str, metadata: &str, rest: &str) -> String {
     format!("---\n{{apiVersion: {api}, kind: {kind}, metadata: {{{metadata}}}, {rest}}}\n")
 }
 
-fn annotated(text: &str, after: &str, annotation: &str) -> String {
+fn with_annotation(text: &str, after: &str, annotation: &str) -> String {
     text.replacen(after, &format!("{after}annotations: {{{annotation}}}, "), 1)
 }
 
-const NONE: [&str; 0] = [];
+const NO_GAPS: [&str; 0] = [];
 
 #[test]
 fn a_pod_field_that_could_hide_a_violation_is_a_gap() {
@@ -41,7 +42,7 @@ fn a_pod_field_that_could_hide_a_violation_is_a_gap() {
         ("affinity: {podAntiAffinity: {requiredDuringScheduling: [{}]}}", "requiredDuringScheduling"),
         ("fieldOfTheFuture: false", "fieldOfTheFuture"),
     ] {
-        assert_eq!(gaps(&deployment(pod, "")), [format!("field:default/web:{field}")]);
+        assert_eq!(import_gap_ids(&deployment(pod, "")), [format!("field:default/web:{field}")]);
     }
 }
 
@@ -50,93 +51,105 @@ fn defaults_and_harmless_values_are_not_reported() {
     let pod = "schedulerName: default-scheduler, runtimeClassName: '', schedulingGates: [], dnsPolicy: Default, \
                readinessGates: [{conditionType: target-health.elbv2.k8s.aws/a}], unknown: null";
     let spec = ", internalTrafficPolicy: Cluster, sessionAffinity: None, publishNotReadyAddresses: false";
-    let found = imported(&(deployment(pod, "  paused: false\n") + &service(spec)));
-    assert_eq!((ids(&found).len(), found.counts.lost), (0, 0));
-    assert_eq!(gaps(&workload("DaemonSet", "runtimeClassName: nvidia", "")), NONE);
-    assert_eq!(gaps(&deployment("runtimeClassName: nvidia", "  replicas: 0\n")), NONE);
+    let found = import_text(&(deployment(pod, "  paused: false\n") + &service(spec)));
+    assert_eq!((gap_ids(&found).len(), found.counts.lost), (0, 0));
+    assert_eq!(import_gap_ids(&workload("DaemonSet", "runtimeClassName: nvidia", "")), NO_GAPS);
+    assert_eq!(import_gap_ids(&deployment("runtimeClassName: nvidia", "  replicas: 0\n")), NO_GAPS);
 }
 
 #[test]
 fn an_unknown_field_outside_the_pod_template_is_only_listed() {
-    let found = imported(&deployment("", "  surprise: 1\n"));
-    assert!(ids(&found).is_empty() && loses(&found, "surprise"));
+    let found = import_text(&deployment("", "  surprise: 1\n"));
+    assert!(gap_ids(&found).is_empty() && lists_unsupported(&found, "surprise"));
 }
 
 #[test]
-fn an_id_survives_edits_and_the_location_follows_them() {
+fn gap_id_is_stable_across_edits_and_its_location_is_updated() {
     let text = deployment("schedulerName: volcano", "");
     let [before, after] =
-        [text.clone(), format!("# a\n# b\n{text}")].map(|text| imported(&text).json()["gaps"][0].clone());
+        [text.clone(), format!("# a\n# b\n{text}")].map(|text| import_text(&text).json()["gaps"][0].clone());
     assert_eq!(before["id"], after["id"]);
     assert_eq!([&before["location"], &after["location"]], ["all.yaml:9", "all.yaml:11"]);
-    assert_eq!(gaps(&deployment("\"a b$(c),d\": 1", "")), ["field:default/web:a_b__c__d"]);
+    assert_eq!(import_gap_ids(&deployment("\"a b$(c),d\": 1", "")), ["field:default/web:a_b__c__d"]);
 }
 
 #[test]
 fn service_fields_are_gaps_only_where_they_can_lose_requests() {
-    let of = |kind: &str, spec: &str| gaps(&(workload(kind, "", "") + &service(spec)));
+    let of = |kind: &str, spec: &str| import_gap_ids(&(workload(kind, "", "") + &service(spec)));
     assert_eq!(of("Deployment", ", internalTrafficPolicy: Local"), ["field:default/web:internalTrafficPolicy"]);
-    assert_eq!(of("DaemonSet", ", internalTrafficPolicy: Local"), NONE);
+    assert_eq!(of("DaemonSet", ", internalTrafficPolicy: Local"), NO_GAPS);
     assert_eq!(of("Deployment", ", publishNotReadyAddresses: true"), ["field:default/web:publishNotReadyAddresses"]);
-    assert_eq!(of("StatefulSet", ", publishNotReadyAddresses: true, clusterIP: None"), NONE);
+    assert_eq!(of("StatefulSet", ", publishNotReadyAddresses: true, clusterIP: None"), NO_GAPS);
 }
 
 #[test]
 fn annotations_are_classified_under_known_prefixes_only() {
     let on_service = |key: &str| {
-        gaps(&(deployment("", "") + &annotated(&service(", type: LoadBalancer"), "metadata: {", &format!("{key}: a"))))
+        import_gap_ids(
+            &(deployment("", "")
+                + &with_annotation(&service(", type: LoadBalancer"), "metadata: {", &format!("{key}: a"))),
+        )
     };
     let aws = "service.beta.kubernetes.io/aws-load-balancer-";
-    assert_eq!(on_service(&format!("{aws}ssl-cert")), NONE);
-    assert_eq!(on_service("example.com/team"), NONE);
+    assert_eq!(on_service(&format!("{aws}ssl-cert")), NO_GAPS);
+    assert_eq!(on_service("example.com/team"), NO_GAPS);
     for name in ["target-node-labels", "new-setting"] {
         assert_eq!(on_service(&format!("{aws}{name}")), [format!("field:default/web:{aws}{name}")]);
     }
-    let on_pod = |annotation: &str| gaps(&annotated(&deployment("", ""), "    metadata: {", annotation));
+    let on_pod =
+        |annotation: &str| import_gap_ids(&with_annotation(&deployment("", ""), "    metadata: {", annotation));
     assert_eq!(on_pod("dapr.io/enabled: 'true'"), ["field:default/web:dapr.io/enabled"]);
-    assert_eq!(on_pod("dapr.io/enabled: 'false'"), NONE);
+    assert_eq!(on_pod("dapr.io/enabled: 'false'"), NO_GAPS);
 }
 
 #[test]
 fn nodes_share_one_gap_that_survives_their_replacement() {
     let node = |name: &str| {
-        object("v1", "Node", &format!("name: {name}"), "status: {conditions: [{type: Ready, status: Unknown}], new: 1}")
+        flow_manifest(
+            "v1",
+            "Node",
+            &format!("name: {name}"),
+            "status: {conditions: [{type: Ready, status: Unknown}], new: 1}",
+        )
     };
-    let found = imported(&(node("a") + &node("b")));
-    assert_eq!(ids(&found), ["field:nodes:conditions"]);
+    let found = import_text(&(node("a") + &node("b")));
+    assert_eq!(gap_ids(&found), ["field:nodes:conditions"]);
     assert!(found.scenario.contains("(and 1 more like it)"));
 
     let pod_on = |node: &str| {
         let spec = format!("spec: {{nodeName: {node}, containers: [{{name: a, image: a}}]}}");
-        object("v1", "Node", "name: ready", "spec: {}") + &object("v1", "Pod", "name: p", &spec)
+        flow_manifest("v1", "Node", "name: ready", "spec: {}") + &flow_manifest("v1", "Pod", "name: p", &spec)
     };
-    assert_eq!(gaps(&(node("a") + &pod_on("a"))), ["field:nodes:conditions"]);
-    let idle = imported(&(node("a") + &pod_on("ready")));
-    assert!(ids(&idle).is_empty() && idle.scenario.contains("node.kubernetes.io/not-ready:NoSchedule"));
+    assert_eq!(import_gap_ids(&(node("a") + &pod_on("a"))), ["field:nodes:conditions"]);
+    let idle = import_text(&(node("a") + &pod_on("ready")));
+    assert!(gap_ids(&idle).is_empty() && idle.scenario.contains("node.kubernetes.io/not-ready:NoSchedule"));
 }
 
 #[test]
 fn a_karpenter_budget_that_is_ignored_is_a_gap() {
     let spec = "spec: {disruption: {budgets: [{nodes: '0', schedule: '*/5 * * * 1', duration: 1h}]}}";
-    assert_eq!(gaps(&object("karpenter.sh/v1", "NodePool", "name: a", spec)), ["pool:a:spec.disruption.budgets"]);
+    assert_eq!(
+        import_gap_ids(&flow_manifest("karpenter.sh/v1", "NodePool", "name: a", spec)),
+        ["pool:a:spec.disruption.budgets"]
+    );
 }
 
 #[test]
 fn a_custom_resource_is_a_gap_unless_its_pods_are_in_the_input() {
-    let kafka = |spec: &str| object("kafka.strimzi.io/v1", "Kafka", "name: bus", &format!("spec: {spec}"));
+    let kafka = |spec: &str| flow_manifest("kafka.strimzi.io/v1", "Kafka", "name: bus", &format!("spec: {spec}"));
     let web = deployment("", "");
-    assert_eq!(gaps(&(web.clone() + &kafka("{kafka: {replicas: 3}}"))), ["operator:default/bus:Kafka"]);
-    assert_eq!(gaps(&(web.clone() + &kafka("{kafka: {replicas: 0, podTemplate: {a: b}}}"))), NONE);
-    assert_eq!(gaps(&(web.clone() + &kafka("{topics: [a]}"))), NONE);
+    assert_eq!(import_gap_ids(&(web.clone() + &kafka("{kafka: {replicas: 3}}"))), ["operator:default/bus:Kafka"]);
+    assert_eq!(import_gap_ids(&(web.clone() + &kafka("{kafka: {replicas: 0, podTemplate: {a: b}}}"))), NO_GAPS);
+    assert_eq!(import_gap_ids(&(web.clone() + &kafka("{topics: [a]}"))), NO_GAPS);
 
     let owned_by = |kind: &str| format!("name: bus-{kind}, ownerReferences: [{{kind: {kind}, name: bus}}]");
-    let set = object("core.strimzi.io/v1", "Set", &owned_by("Kafka").replace("bus-Kafka", "bus"), "spec: {}");
-    let pod = object("v1", "Pod", &owned_by("Set"), "spec: {containers: [{name: a, image: a}]}");
-    assert_eq!(gaps(&(kafka("{kafka: {replicas: 3}}") + &set + &pod)), NONE);
+    let set = flow_manifest("core.strimzi.io/v1", "Set", &owned_by("Kafka").replace("bus-Kafka", "bus"), "spec: {}");
+    let pod = flow_manifest("v1", "Pod", &owned_by("Set"), "spec: {containers: [{name: a, image: a}]}");
+    assert_eq!(import_gap_ids(&(kafka("{kafka: {replicas: 3}}") + &set + &pod)), NO_GAPS);
 }
 
 fn ingress(backend: &str) -> String {
-    object(
+    flow_manifest(
         "networking.k8s.io/v1",
         "Ingress",
         "name: door",
@@ -147,68 +160,72 @@ fn ingress(backend: &str) -> String {
 #[test]
 fn a_service_or_ingress_that_reaches_no_pod_is_a_gap() {
     let web = deployment("", "");
-    let leader = |metadata: &str| object("v1", "Service", metadata, "spec: {selector: {app: web, role: leader}}");
+    let leader =
+        |metadata: &str| flow_manifest("v1", "Service", metadata, "spec: {selector: {app: web, role: leader}}");
     let manifests = web.clone() + &leader("name: leader");
-    assert_eq!(gaps(&manifests), ["no-pods:default/leader"]);
-    let found = imported(&(manifests.clone() + &ingress("{name: leader}")));
-    assert_eq!(ids(&found), ["no-pods:default/leader"]);
+    assert_eq!(import_gap_ids(&manifests), ["no-pods:default/leader"]);
+    let found = import_text(&(manifests.clone() + &ingress("{name: leader}")));
+    assert_eq!(gap_ids(&found), ["no-pods:default/leader"]);
     assert!(found.scenario.contains("Ingress door reaches no pod") && !found.scenario.contains("more like it"));
-    assert_eq!(gaps(&(web.clone() + &ingress("{name: redirect, port: {name: use-annotation}}"))), NONE);
+    assert_eq!(import_gap_ids(&(web.clone() + &ingress("{name: redirect, port: {name: use-annotation}}"))), NO_GAPS);
 
     let pod = "spec: {containers: [{name: a, image: a}]}, status: {phase: Running}";
-    let dump = web + &leader("name: leader, uid: a") + &object("v1", "Pod", "name: p, labels: {app: web}", pod);
-    assert!(gaps(&dump).is_empty() && loses(&imported(&dump), "Service leader"));
+    let dump = web + &leader("name: leader, uid: a") + &flow_manifest("v1", "Pod", "name: p, labels: {app: web}", pod);
+    assert!(import_gap_ids(&dump).is_empty() && lists_unsupported(&import_text(&dump), "Service leader"));
 
     let wanted = Wanted { selector: Some(crate::import::Selector::default()), ..Wanted::default() };
-    assert_eq!(ids(&imported_with(&manifests, &Options { wanted, ..Options::default() })), NONE);
+    assert_eq!(gap_ids(&import_with_options(&manifests, &Options { wanted, ..Options::default() })), NO_GAPS);
 }
 
 #[test]
-fn a_service_or_budget_for_only_some_pods_is_a_gap() {
+fn service_or_pdb_that_selects_only_some_pods_is_a_gap() {
     let pod = |name: &str, role: &str| {
         let metadata = format!("name: {name}, labels: {{app: web, role: {role}}}");
-        object("v1", "Pod", &metadata, "spec: {containers: [{name: a, image: a}]}")
+        flow_manifest("v1", "Pod", &metadata, "spec: {containers: [{name: a, image: a}]}")
     };
     let pods = deployment("", "  replicas: 2\n") + &pod("a", "leader") + &pod("b", "replica");
-    let leader = object("v1", "Service", "name: leader", "spec: {selector: {role: leader}}");
-    assert_eq!(gaps(&(pods.clone() + &leader)), ["field:default/leader:selector"]);
+    let leader = flow_manifest("v1", "Service", "name: leader", "spec: {selector: {role: leader}}");
+    assert_eq!(import_gap_ids(&(pods.clone() + &leader)), ["field:default/leader:selector"]);
     let spec = "spec: {minAvailable: 1, selector: {matchLabels: {role: leader}}}";
-    let budget = object("policy/v1", "PodDisruptionBudget", "name: b, ownerReferences: [{kind: Db, name: d}]", spec);
-    assert_eq!(gaps(&(pods + &budget)), ["field:default/b:selector"]);
+    let budget =
+        flow_manifest("policy/v1", "PodDisruptionBudget", "name: b, ownerReferences: [{kind: Db, name: d}]", spec);
+    assert_eq!(import_gap_ids(&(pods + &budget)), ["field:default/b:selector"]);
 }
 
 #[test]
 fn a_gateway_is_a_gap_unless_its_proxies_are_known() {
     let api = "gateway.networking.k8s.io/v1";
-    let route = object(
+    let route = flow_manifest(
         api,
         "HTTPRoute",
         "name: r",
         "spec: {parentRefs: [{name: edge}], rules: [{backendRefs: [{name: web}]}]}",
     );
     let of_class = |class: &str| {
-        let gateway = object(api, "Gateway", "name: edge", &format!("spec: {{gatewayClassName: {class}}}"));
-        gaps(&(deployment("", "") + &service("") + &route + &gateway))
+        let gateway = flow_manifest(api, "Gateway", "name: edge", &format!("spec: {{gatewayClassName: {class}}}"));
+        import_gap_ids(&(deployment("", "") + &service("") + &route + &gateway))
     };
     assert_eq!(of_class("envoy"), ["gateway:default/edge"]);
-    assert_eq!(of_class("gke-l7-global-external-managed"), NONE);
+    assert_eq!(of_class("gke-l7-global-external-managed"), NO_GAPS);
 }
 
 #[test]
-fn a_budget_that_selects_nothing_is_a_warning() {
+fn pdb_that_selects_no_pods_is_a_warning() {
     let spec = "spec: {maxUnavailable: 1, selector: {matchLabels: {app: wbe}}}";
-    let found = imported(&(deployment("", "") + &object("policy/v1", "PodDisruptionBudget", "name: b", spec)));
+    let found =
+        import_text(&(deployment("", "") + &flow_manifest("policy/v1", "PodDisruptionBudget", "name: b", spec)));
     assert!(
-        ids(&found).is_empty() && found.warnings().any(|it| it.text.contains("PodDisruptionBudget b selects no pods"))
+        gap_ids(&found).is_empty()
+            && found.warnings().any(|it| it.text.contains("PodDisruptionBudget b selects no pods"))
     );
 }
 
 #[test]
 fn a_priority_class_can_forbid_preemption() {
-    let class = object("scheduling.k8s.io/v1", "PriorityClass", "name: c", "value: 9, preemptionPolicy: Never");
+    let class = flow_manifest("scheduling.k8s.io/v1", "PriorityClass", "name: c", "value: 9, preemptionPolicy: Never");
     for pod in ["priorityClassName: c", "priorityClassName: c, preemptionPolicy: Never"] {
-        let found = imported(&(deployment(pod, "") + &class));
-        assert_eq!((value(&found, "[app.web]", "preempts").as_deref(), ids(&found).len()), (Some("false"), 0));
+        let found = import_text(&(deployment(pod, "") + &class));
+        assert_eq!((row_value(&found, "[app.web]", "preempts").as_deref(), gap_ids(&found).len()), (Some("false"), 0));
     }
 }
 
@@ -229,11 +246,11 @@ fn unread_files_and_denied_kinds_are_gaps() {
         std::fs::write(home.path().join(name), text).unwrap();
     }
     let mut files = Files::read(&[home.path().to_owned()], &mut std::io::empty()).unwrap();
-    files.messages.push(Message::warning(code::DENIED, "Node", "denied").help("grant it"));
+    files.messages.push(Message::warning(code::DENIED, "Node", "denied").with_help("grant it"));
     let found = import(&files, &Options::default()).unwrap();
     let short = |id: &String| format!("{}:{}", id.split(':').next().unwrap(), id.rsplit(['/', ':']).next().unwrap());
     assert_eq!(
-        ids(&found).iter().map(short).collect::<Vec<_>>(),
+        gap_ids(&found).iter().map(short).collect::<Vec<_>>(),
         ["denied:Node", "terraform:cluster.tf", "terraform:module.tf", "terraform:plan.json", "unrendered:chart.yaml"]
     );
     assert!(found.scenario.contains("cluster.tf:2\""));
@@ -242,7 +259,7 @@ fn unread_files_and_denied_kinds_are_gaps() {
 #[test]
 fn pods_that_are_pinned_to_a_node_outside_the_input_are_a_gap() {
     for pod in ["nodeSelector: {kubernetes.io/hostname: n1}", "nodeName: n1"] {
-        assert_eq!(gaps(&deployment(pod, "")), ["field:default/web:nodeSelector"], "{pod}");
+        assert_eq!(import_gap_ids(&deployment(pod, "")), ["field:default/web:nodeSelector"], "{pod}");
     }
-    assert_eq!(gaps(&deployment("nodeSelector: {disk: ssd}", "")), NONE);
+    assert_eq!(import_gap_ids(&deployment("nodeSelector: {disk: ssd}", "")), NO_GAPS);
 }

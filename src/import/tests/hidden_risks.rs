@@ -1,19 +1,19 @@
 //! Tests of manifests that look healthy unless the import notices one risky detail.
 
-use super::{Files, Options, deployment, import, imported, object, of_web, service, value};
+use super::{Files, Options, deployment, flow_manifest, import, import_text, row_value, service, web_value};
 
-fn gaps(text: &str) -> Vec<String> {
-    let json = imported(text).json();
+fn import_gap_ids(text: &str) -> Vec<String> {
+    let json = import_text(text).json();
     json["gaps"].as_array().unwrap().iter().map(|gap| gap["id"].as_str().unwrap().to_owned()).collect()
 }
 
-const NONE: [&str; 0] = [];
+const NO_GAPS: [&str; 0] = [];
 const ZONE: &str = "topology.kubernetes.io/zone";
-const THREE: &str = "  replicas: 3\n";
-const WITH_CPU: &str = "containers: [{name: a, resources: {requests: {cpu: 100m}}}]";
+const THREE_REPLICAS: &str = "  replicas: 3\n";
+const CONTAINER_WITH_CPU: &str = "containers: [{name: a, resources: {requests: {cpu: 100m}}}]";
 
 /// A pod spec with required anti-affinity by `key`, and a required node affinity if `zones` has an expression.
-fn apart(key: &str, zones: &str) -> String {
+fn anti_affinity_spec(key: &str, zones: &str) -> String {
     let required = "requiredDuringSchedulingIgnoredDuringExecution";
     let terms = format!("nodeSelectorTerms: [{{matchExpressions: [{{key: {ZONE}, {zones}}}]}}]");
     let nodes = if zones.is_empty() { String::new() } else { format!(", nodeAffinity: {{{required}: {{{terms}}}}}") };
@@ -24,20 +24,20 @@ fn apart(key: &str, zones: &str) -> String {
 #[test]
 fn without_nodes_anti_affinity_over_unknown_or_restricted_domains_is_a_gap() {
     for pod in [
-        format!("nodeSelector: {{{ZONE}: a}}, {}", apart(ZONE, "")),
-        apart(ZONE, "operator: In, values: [a, b]"),
-        apart(ZONE, "operator: NotIn, values: [a]"),
-        apart("topology.kubernetes.io/region", ""),
+        format!("nodeSelector: {{{ZONE}: a}}, {}", anti_affinity_spec(ZONE, "")),
+        anti_affinity_spec(ZONE, "operator: In, values: [a, b]"),
+        anti_affinity_spec(ZONE, "operator: NotIn, values: [a]"),
+        anti_affinity_spec("topology.kubernetes.io/region", ""),
     ] {
-        assert_eq!(gaps(&deployment(&pod, THREE)), ["field:default/web:topologyKey"], "{pod}");
-        assert_eq!(gaps(&deployment(&pod, "")), NONE, "one pod needs only one domain: {pod}");
+        assert_eq!(import_gap_ids(&deployment(&pod, THREE_REPLICAS)), ["field:default/web:topologyKey"], "{pod}");
+        assert_eq!(import_gap_ids(&deployment(&pod, "")), NO_GAPS, "one pod needs only one domain: {pod}");
     }
     for pod in [
-        apart(ZONE, ""),
-        apart(ZONE, "operator: In, values: [a, b, c]"),
-        apart("kubernetes.io/hostname", "operator: In, values: [a]"),
+        anti_affinity_spec(ZONE, ""),
+        anti_affinity_spec(ZONE, "operator: In, values: [a, b, c]"),
+        anti_affinity_spec("kubernetes.io/hostname", "operator: In, values: [a]"),
     ] {
-        assert_eq!(gaps(&deployment(&pod, THREE)), NONE, "{pod}");
+        assert_eq!(import_gap_ids(&deployment(&pod, THREE_REPLICAS)), NO_GAPS, "{pod}");
     }
 }
 
@@ -45,7 +45,10 @@ fn without_nodes_anti_affinity_over_unknown_or_restricted_domains_is_a_gap() {
 fn a_probe_on_an_undefined_port_name_is_a_gap_if_it_keeps_the_pods_unready() {
     let with = |probe: &str| {
         let other = "{name: b, ports: [{name: admin, containerPort: 81}]}";
-        gaps(&deployment(&format!("containers: [{{name: a, ports: [{{name: http}}], {probe}}}, {other}]"), ""))
+        import_gap_ids(&deployment(
+            &format!("containers: [{{name: a, ports: [{{name: http}}], {probe}}}, {other}]"),
+            "",
+        ))
     };
     for probe in ["readinessProbe: {httpGet: {port: htp}}", "startupProbe: {tcpSocket: {port: admin}}"] {
         assert_eq!(with(probe), ["field:default/web:port"], "{probe}");
@@ -55,18 +58,18 @@ fn a_probe_on_an_undefined_port_name_is_a_gap_if_it_keeps_the_pods_unready() {
         "readinessProbe: {httpGet: {port: 9000}}",
         "livenessProbe: {httpGet: {port: htp}}",
     ] {
-        assert_eq!(with(probe), NONE, "{probe}");
+        assert_eq!(with(probe), NO_GAPS, "{probe}");
     }
 }
 
 fn scaled_object(metadata: &str, spec: &str) -> String {
     let spec = format!("spec: {{scaleTargetRef: {{name: web}}, {spec}}}");
-    object("keda.sh/v1alpha1", "ScaledObject", &format!("name: web, {metadata}"), &spec)
+    flow_manifest("keda.sh/v1alpha1", "ScaledObject", &format!("name: web, {metadata}"), &spec)
 }
 
 fn hpa(kind: &str, min: u32) -> String {
     let spec = format!("spec: {{scaleTargetRef: {{kind: {kind}, name: web}}, minReplicas: {min}, maxReplicas: 9}}");
-    object("autoscaling/v2", "HorizontalPodAutoscaler", "name: web", &spec)
+    flow_manifest("autoscaling/v2", "HorizontalPodAutoscaler", "name: web", &spec)
 }
 
 #[test]
@@ -82,55 +85,65 @@ fn an_autoscaled_manifest_has_the_minimum_number_of_replicas() {
         (0, scaled_object("", "minReplicaCount: 2"), "2"),
         (3, scaled_object(paused, "minReplicaCount: 2"), "5"),
     ] {
-        let text = deployment(WITH_CPU, &format!("  replicas: {declared}\n")) + &scaler;
-        assert_eq!(of_web(&text, "replicas"), expected, "{text}");
+        let text = deployment(CONTAINER_WITH_CPU, &format!("  replicas: {declared}\n")) + &scaler;
+        assert_eq!(web_value(&text, "replicas"), expected, "{text}");
     }
-    assert_eq!(of_web(&(deployment("", THREE) + &hpa("Deployment", 1)), "replicas"), "3", "no CPU requests");
-    let live = deployment(WITH_CPU, THREE).replace("{name: web}", "{name: web, uid: a}");
-    assert_eq!(of_web(&(live + &hpa("Deployment", 1)), "replicas"), "3");
+    assert_eq!(
+        web_value(&(deployment("", THREE_REPLICAS) + &hpa("Deployment", 1)), "replicas"),
+        "3",
+        "no CPU requests"
+    );
+    let live = deployment(CONTAINER_WITH_CPU, THREE_REPLICAS).replace("{name: web}", "{name: web, uid: a}");
+    assert_eq!(web_value(&(live + &hpa("Deployment", 1)), "replicas"), "3");
 }
 
 #[test]
 fn a_keda_cpu_trigger_is_one_autoscaler_even_with_its_hpa() {
     let trigger = "minReplicaCount: 2, triggers: [{type: cpu, metricType: Utilization, metadata: {value: '60'}}]";
-    let text = deployment(WITH_CPU, "") + &scaled_object("", trigger);
-    assert_eq!(of_web(&text, "hpa"), "{ min = 2, max = 100, target_cpu = 0.60 }");
-    assert_eq!(imported(&(text + &hpa("Deployment", 2))).scenario.matches("\nhpa = ").count(), 1);
+    let text = deployment(CONTAINER_WITH_CPU, "") + &scaled_object("", trigger);
+    assert_eq!(web_value(&text, "hpa"), "{ min = 2, max = 100, target_cpu = 0.60 }");
+    assert_eq!(import_text(&(text + &hpa("Deployment", 2))).scenario.matches("\nhpa = ").count(), 1);
     let unreadable = deployment("", "") + &scaled_object("", "minReplicaCount: two");
     let error = import(&Files::of_text("a.yaml", &unreadable).unwrap(), &Options::default()).unwrap_err();
     assert!(error.to_string().contains("`minReplicaCount`"), "{error}");
 }
 
-fn budget(metadata: &str, selector: &str) -> String {
+fn pdb_manifest(metadata: &str, selector: &str) -> String {
     let spec = format!("spec: {{minAvailable: 3, selector: {{{selector}}}}}");
-    object("policy/v1", "PodDisruptionBudget", metadata, &spec)
+    flow_manifest("policy/v1", "PodDisruptionBudget", metadata, &spec)
 }
 
 #[test]
-fn a_budget_that_misses_its_workload_by_an_omitted_namespace_or_a_typo_is_a_gap() {
-    let (plain, labels) = (deployment("", THREE), "matchLabels: {app: web}");
+fn pdb_that_misses_its_workload_by_an_omitted_namespace_or_a_typo_is_a_gap() {
+    let (plain, labels) = (deployment("", THREE_REPLICAS), "matchLabels: {app: web}");
     let in_shop = plain.replace("{name: web}", "{name: web, namespace: shop}");
-    assert_eq!(gaps(&(in_shop.clone() + &budget("name: b", labels))), ["field:default/b:namespace"]);
-    assert_eq!(gaps(&(plain.clone() + &budget("name: b, namespace: shop", labels))), ["field:shop/b:namespace"]);
-    assert_eq!(gaps(&(in_shop + &budget("name: b, namespace: other", labels))), NONE);
-    let misspelled = budget("name: b", "matchExpressions: [{key: app, operator: exists}]");
-    assert_eq!(gaps(&(plain + &misspelled)), ["field:default/b:operator"]);
+    assert_eq!(import_gap_ids(&(in_shop.clone() + &pdb_manifest("name: b", labels))), ["field:default/b:namespace"]);
+    assert_eq!(
+        import_gap_ids(&(plain.clone() + &pdb_manifest("name: b, namespace: shop", labels))),
+        ["field:shop/b:namespace"]
+    );
+    assert_eq!(import_gap_ids(&(in_shop + &pdb_manifest("name: b, namespace: other", labels))), NO_GAPS);
+    let misspelled = pdb_manifest("name: b", "matchExpressions: [{key: app, operator: exists}]");
+    assert_eq!(import_gap_ids(&(plain + &misspelled)), ["field:default/b:operator"]);
 }
 
 #[test]
 fn a_terminating_pod_with_a_finalizer_is_a_gap() {
     let with = |finalizer: &str| {
         let metadata = format!("name: old, deletionTimestamp: '2025-01-01T00:00:00Z', finalizers: [{finalizer}]");
-        gaps(&(deployment("", "") + &object("v1", "Pod", &metadata, "spec: {nodeName: a, containers: [{name: a}]}")))
+        import_gap_ids(
+            &(deployment("", "")
+                + &flow_manifest("v1", "Pod", &metadata, "spec: {nodeName: a, containers: [{name: a}]}")),
+        )
     };
     assert_eq!(with("example.com/hold"), ["field:default/old:finalizers"]);
-    assert_eq!(with("batch.kubernetes.io/job-tracking"), NONE);
+    assert_eq!(with("batch.kubernetes.io/job-tracking"), NO_GAPS);
 }
 
 #[test]
 fn a_helm_test_pod_is_not_a_workload() {
-    let pod = |rest: &str| object("v1", "Pod", "name: t, annotations: {helm.sh/hook: test}", rest);
-    let kind = |rest: &str| value(&imported(&(deployment("", "") + &pod(rest))), "[app.t]", "kind");
+    let pod = |rest: &str| flow_manifest("v1", "Pod", "name: t, annotations: {helm.sh/hook: test}", rest);
+    let kind = |rest: &str| row_value(&import_text(&(deployment("", "") + &pod(rest))), "[app.t]", "kind");
     assert_eq!(kind("spec: {containers: [{name: a}]}"), None);
     assert_eq!(kind("spec: {containers: [{name: a}]}, status: {phase: Running}"), Some("\"Pod\"".to_owned()));
 }
@@ -138,29 +151,31 @@ fn a_helm_test_pod_is_not_a_workload() {
 #[test]
 fn an_application_port_with_a_monitoring_word_in_its_name_has_clients() {
     let text = deployment("", "") + &service(", type: LoadBalancer, ports: [{name: health-api, port: 80}]");
-    assert_eq!(of_web(&text, "traffic.users"), "{ from = \"outside\", rps = 10 }");
+    assert_eq!(web_value(&text, "traffic.users"), "{ from = \"outside\", rps = 10 }");
 }
 
 #[test]
 fn of_two_load_balancers_the_one_with_the_local_policy_is_simulated() {
     let local = service(", type: LoadBalancer, externalTrafficPolicy: Local").replace("{name: web}", "{name: z}");
     let text = deployment("", "") + &service(", type: LoadBalancer") + &local;
-    assert_eq!(of_web(&text, "load_balancer.external_traffic_policy"), "\"Local\"");
+    assert_eq!(web_value(&text, "load_balancer.external_traffic_policy"), "\"Local\"");
 }
 
 #[test]
-fn resources_that_stand_for_other_objects_are_gaps() {
-    let with = |api, kind, metadata| gaps(&(deployment("", "") + &object(api, kind, metadata, "spec: {a: b}")));
+fn resources_that_generate_other_objects_are_gaps() {
+    let with = |api, kind, metadata| {
+        import_gap_ids(&(deployment("", "") + &flow_manifest(api, kind, metadata, "spec: {a: b}")))
+    };
     assert_eq!(with("helm.cattle.io/v1", "HelmChart", "name: a"), ["unrendered:all.yaml"]);
     assert_eq!(with("template.openshift.io/v1", "Template", "name: a"), ["unrendered:all.yaml"]);
-    assert_eq!(with("helm.cattle.io/v1", "HelmChart", "name: a, uid: b"), NONE);
+    assert_eq!(with("helm.cattle.io/v1", "HelmChart", "name: a, uid: b"), NO_GAPS);
     assert_eq!(with("flagger.app/v1beta1", "Canary", "name: a"), ["operator:default/a:Canary"]);
 }
 
 #[test]
 fn a_template_of_a_manifest_in_a_directory_is_a_gap() {
     let folder = tempfile::tempdir().unwrap();
-    let template = budget("name: '{{ name }}'", "");
+    let template = pdb_manifest("name: '{{ name }}'", "");
     for (name, text) in
         [("web.yaml", deployment("", "").as_str()), ("pdb.yaml.j2", &template), ("config.yaml.j2", "port: {{ port }}")]
     {

@@ -1,53 +1,53 @@
 //! Import tests and their shared helpers. Each test imports a small manifest and checks the resulting scenario.
 
 mod apps;
+mod clients;
 mod cluster;
-mod damage;
-mod entries;
-mod forms;
+mod damaged_input;
+mod formats;
 mod gaps;
 mod hidden_risks;
 mod pods;
 mod roles;
 mod scale;
-mod users;
+mod traffic;
 
 use super::{Files, Imported, Options, Wanted, import};
 
 /// Imports a YAML text with the default options, and panics on an error.
-fn imported(text: &str) -> Imported {
-    imported_with(text, &Options::default())
+fn import_text(text: &str) -> Imported {
+    import_with_options(text, &Options::default())
 }
 
-fn imported_with(text: &str, options: &Options) -> Imported {
+fn import_with_options(text: &str, options: &Options) -> Imported {
     let files = Files::of_text("all.yaml", text).unwrap_or_else(|error| panic!("{error}\n{text}"));
     import(&files, options).unwrap_or_else(|error| panic!("{error}\n{text}"))
 }
 
 /// Returns the first value of `key` in the tables with this header.
-fn value(found: &Imported, header: &str, key: &str) -> Option<String> {
+fn row_value(found: &Imported, header: &str, key: &str) -> Option<String> {
     let rows = found.tables.iter().filter(|table| table.header == header).flat_map(|table| &table.rows);
     rows.into_iter().find(|row| row.key == key).map(|row| row.value.clone())
 }
 
 /// Imports `text` and returns the value of a key of `[app.web]`, or `unset`.
-fn of_web(text: &str, key: &str) -> String {
-    value(&imported(text), "[app.web]", key).unwrap_or_else(|| "unset".to_owned())
+fn web_value(text: &str, key: &str) -> String {
+    row_value(&import_text(text), "[app.web]", key).unwrap_or_else(|| "unset".to_owned())
 }
 
 /// A document in flow style; `rest` holds its other top-level fields.
-fn object(api: &str, kind: &str, metadata: &str, rest: &str) -> String {
+fn flow_manifest(api: &str, kind: &str, metadata: &str, rest: &str) -> String {
     format!("---\n{{apiVersion: {api}, kind: {kind}, metadata: {{{metadata}}}, {rest}}}\n")
 }
 
 /// Whether a key of `[app.web]` has an assumed value.
 fn is_assumed(found: &Imported, key: &str) -> bool {
     let mut rows = found.tables.iter().filter(|table| table.header == "[app.web]").flat_map(|table| &table.rows);
-    rows.any(|row| row.key == key && matches!(row.origin, super::sheet::Origin::Guessed(_)))
+    rows.any(|row| row.key == key && matches!(row.origin, super::tables::Origin::Guessed(_)))
 }
 
 /// Whether a field is listed as not simulated.
-fn loses(found: &Imported, field: &str) -> bool {
+fn lists_unsupported(found: &Imported, field: &str) -> bool {
     found.tables.iter().flat_map(|table| &table.lost).any(|lost| lost.field.contains(field))
 }
 

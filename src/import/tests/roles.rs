@@ -1,14 +1,14 @@
 //! Tests of how a workload's `role` is inferred from its manifest.
 
-use super::{deployment, imported, object, of_web, service, value, workload};
+use super::{deployment, flow_manifest, import_text, row_value, service, web_value, workload};
 
 /// The role of a Deployment `web` behind a Service, without quotes.
-fn role(pod: &str, spec: &str) -> String {
-    of_web(&(deployment(pod, spec) + &service(", ports: [{port: 80}]")), "role").replace('"', "")
+fn inferred_role(pod: &str, spec: &str) -> String {
+    web_value(&(deployment(pod, spec) + &service(", ports: [{port: 80}]")), "role").replace('"', "")
 }
 
 fn role_of_container(fields: &str) -> String {
-    role(&format!("containers: [{{name: main, {fields}}}]"), "")
+    inferred_role(&format!("containers: [{{name: main, {fields}}}]"), "")
 }
 
 #[test]
@@ -49,8 +49,8 @@ fn clients_exporters_and_proxies_of_a_data_store_are_stateless() {
 #[test]
 fn a_database_sidecar_makes_the_pod_a_data_store_but_a_client_sidecar_does_not() {
     let web = "{name: web, image: shop/web}";
-    let beside = |sidecar: &str| role(&format!("containers: [{web}, {{{sidecar}}}]"), "");
-    let before = |init: &str| role(&format!("initContainers: [{{{init}}}], containers: [{web}]"), "");
+    let beside = |sidecar: &str| inferred_role(&format!("containers: [{web}, {{{sidecar}}}]"), "");
+    let before = |init: &str| inferred_role(&format!("initContainers: [{{{init}}}], containers: [{web}]"), "");
     assert_eq!(beside("name: db, image: mariadb"), "data-store");
     assert_eq!(before("name: db, image: mariadb, restartPolicy: Always"), "data-store");
     assert_eq!(before("name: wait, image: mariadb"), "unset");
@@ -67,15 +67,15 @@ fn one_replica_that_cannot_overlap_with_another_is_a_singleton() {
              containers: [{{name: web, image: shop/web, volumeMounts: [{{name: data, mountPath: /data{mount}}}]}}]"
         )
     };
-    assert_eq!(role("", "  strategy: {type: Recreate}\n"), "singleton");
-    assert_eq!(role("", "  replicas: 3\n  strategy: {type: Recreate}\n"), "unset");
-    assert_eq!(role("", "  strategy: {rollingUpdate: {maxSurge: 0, maxUnavailable: 1}}\n"), "singleton");
-    assert_eq!(role(claim, ""), "singleton");
-    assert_eq!(role(&host_path(""), ""), "singleton");
-    assert_eq!(role(&host_path(", readOnly: true"), ""), "unset");
-    let shared = object("v1", "PersistentVolumeClaim", "name: data", "spec: {accessModes: [ReadWriteMany]}");
-    assert_eq!(of_web(&(deployment(claim, "") + &service("") + &shared), "role"), "unset");
-    assert_eq!(of_web(&deployment("", ""), "role"), "\"singleton\"", "nothing shows that two replicas are safe");
+    assert_eq!(inferred_role("", "  strategy: {type: Recreate}\n"), "singleton");
+    assert_eq!(inferred_role("", "  replicas: 3\n  strategy: {type: Recreate}\n"), "unset");
+    assert_eq!(inferred_role("", "  strategy: {rollingUpdate: {maxSurge: 0, maxUnavailable: 1}}\n"), "singleton");
+    assert_eq!(inferred_role(claim, ""), "singleton");
+    assert_eq!(inferred_role(&host_path(""), ""), "singleton");
+    assert_eq!(inferred_role(&host_path(", readOnly: true"), ""), "unset");
+    let shared = flow_manifest("v1", "PersistentVolumeClaim", "name: data", "spec: {accessModes: [ReadWriteMany]}");
+    assert_eq!(web_value(&(deployment(claim, "") + &service("") + &shared), "role"), "unset");
+    assert_eq!(web_value(&deployment("", ""), "role"), "\"singleton\"", "nothing shows that two replicas are safe");
 }
 
 #[test]
@@ -89,13 +89,13 @@ fn a_controller_is_a_singleton_unless_it_elects_a_leader() {
 
 #[test]
 fn kinds_namespaces_and_webhooks_give_roles_and_the_comment_names_the_evidence() {
-    assert_eq!(of_web(&workload("DaemonSet", "", ""), "role"), "\"add-on\"");
-    assert_eq!(of_web(&workload("StatefulSet", "", "  replicas: 3\n"), "role"), "\"data-store\"");
+    assert_eq!(web_value(&workload("DaemonSet", "", ""), "role"), "\"add-on\"");
+    assert_eq!(web_value(&workload("StatefulSet", "", "  replicas: 3\n"), "role"), "\"data-store\"");
     let pair = deployment("", "  replicas: 2\n");
-    let system = imported(&pair.replace("{name: web}", "{name: web, namespace: kube-system}"));
-    assert_eq!(value(&system, "[app.web]", "role").as_deref(), Some("\"add-on\""));
+    let system = import_text(&pair.replace("{name: web}", "{name: web, namespace: kube-system}"));
+    assert_eq!(row_value(&system, "[app.web]", "role").as_deref(), Some("\"add-on\""));
     let webhook = pair + &service(", ports: [{name: webhook, port: 443}]");
-    assert_eq!(of_web(&webhook, "role"), "\"webhook\"");
-    let redis = imported(&deployment("containers: [{name: web, image: 'redis:7'}]", ""));
+    assert_eq!(web_value(&webhook, "role"), "\"webhook\"");
+    let redis = import_text(&deployment("containers: [{name: web, image: 'redis:7'}]", ""));
     assert!(redis.scenario.contains("role = \"data-store\"  # assumed: the image `redis` indicates a data store"));
 }

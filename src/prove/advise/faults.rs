@@ -6,8 +6,8 @@
 use serde::Serialize;
 
 use super::result::{Advice, Remains};
-use super::search::{Search, State};
-use super::trials::Tried;
+use super::search::{FixSearch, TestedChanges};
+use super::trials::TrialResults;
 use crate::prove::ask::Ask;
 use crate::prove::batch::Failed;
 use crate::prove::findings::Problem;
@@ -17,7 +17,7 @@ use crate::prove::risk::StoredRisk;
 use crate::sim::outcome::Verdict;
 
 /// The most full proofs to run after the first. Each can reveal avoidable harm that earlier problems hid.
-const PROOFS_MAX: usize = 4;
+const MAX_FOLLOW_UP_PROOFS: usize = 4;
 
 /// The results of the default proof with one fault.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -36,53 +36,53 @@ pub struct WithFaults {
 }
 
 /// The result of the search for changes that make a scenario tolerate one fault.
-pub(super) struct Hardened {
+pub(super) struct HardeningResult {
     pub(super) results: WithFaults,
     /// The problems behind the remaining flaws (avoidable harm from faults).
     problems: Vec<Problem>,
 }
 
-impl Search<'_, '_, '_, '_> {
+impl FixSearch<'_, '_, '_, '_> {
     /// Adds the changes that remove the flaws (avoidable harm from faults) of `state`, which must already pass without
     /// faults.
-    pub(super) fn harden(&mut self, state: &mut State) -> Result<Hardened, Failed> {
+    pub(super) fn fix_fault_flaws(&mut self, state: &mut TestedChanges) -> Result<HardeningResult, Failed> {
         let ask = Ask { statics: false, ..Ask::default() };
-        let mut proof = self.prove(state, &ask)?;
-        let flaws_before = StoredRisk::all(&proof.risks.flaws);
-        let mut problems = flaws::problems(&state.plan, &ask, &proof, self.trials.crew.stop())?;
-        for _ in 0..PROOFS_MAX {
+        let mut proof = self.prove_with_one_fault(state, &ask)?;
+        let flaws_before = StoredRisk::from_risks(&proof.risks.flaws);
+        let mut problems = flaws::diagnose_flaws(&state.plan, &ask, &proof, self.trials.crew.stop_flag())?;
+        for _ in 0..MAX_FOLLOW_UP_PROOFS {
             if problems.is_empty() || self.is_out_of_time() {
                 break;
             }
-            for kind in proof.risks.flaws.iter().filter_map(|flaw| flaws::worst_kind(flaw, &ask)) {
+            for kind in proof.risks.flaws.iter().filter_map(|flaw| flaws::worst_fault_kind(flaw, &ask)) {
                 if !self.fault_kinds.iter().any(|known| std::ptr::eq(*known, kind)) {
                     self.fault_kinds.push(kind);
                 }
             }
-            let mut flawed = Tried { problems: state.problems.clone(), ..Tried::default() };
+            let mut flawed = TrialResults { problems: state.problems.clone(), ..TrialResults::default() };
             flawed.add_problems(problems.iter().cloned());
-            let improved = self.improve(State { problems: flawed.problems, ..state.clone() })?;
+            let improved = self.improve(TestedChanges { problems: flawed.problems, ..state.clone() })?;
             if improved.plan.hash == state.plan.hash || !improved.usual.failing.is_empty() {
                 break;
             }
             *state = improved;
-            proof = self.prove(state, &ask)?;
-            problems = flaws::problems(&state.plan, &ask, &proof, self.trials.crew.stop())?;
+            proof = self.prove_with_one_fault(state, &ask)?;
+            problems = flaws::diagnose_flaws(&state.plan, &ask, &proof, self.trials.crew.stop_flag())?;
         }
         self.fault_kinds.clear();
         let results = WithFaults {
             verdict: proof.verdict,
             runs: proof.stages.iter().map(|stage| stage.tally.runs).sum(),
             flaws_before,
-            flaws: StoredRisk::all(&proof.risks.flaws),
-            residual_risks: StoredRisk::all(&proof.risks.residual_risks),
+            flaws: StoredRisk::from_risks(&proof.risks.flaws),
+            residual_risks: StoredRisk::from_risks(&proof.risks.residual_risks),
         };
-        Ok(Hardened { results, problems })
+        Ok(HardeningResult { results, problems })
     }
 
-    fn prove(&self, state: &State, ask: &Ask) -> Result<Proof, Failed> {
-        self.trials.crew.tell("proving with one fault", 0, 0);
-        flaws::flaws_only(&state.plan, ask, self.trials.crew.work())
+    fn prove_with_one_fault(&self, state: &TestedChanges, ask: &Ask) -> Result<Proof, Failed> {
+        self.trials.crew.report_progress("proving with one fault", 0, 0);
+        flaws::find_flaws(&state.plan, ask, self.trials.crew.work())
     }
 
     /// The problems that the fault kinds under test cause in a candidate scenario.
@@ -90,22 +90,22 @@ impl Search<'_, '_, '_, '_> {
         if self.fault_kinds.is_empty() {
             return Ok(Vec::new());
         }
-        let ask = flaws::quick(self.fault_kinds.clone());
-        let proof = flaws::flaws_only(plan, &ask, self.trials.crew.work())?;
-        flaws::problems(plan, &ask, &proof, self.trials.crew.stop())
+        let ask = flaws::quick_proof_options(self.fault_kinds.clone());
+        let proof = flaws::find_flaws(plan, &ask, self.trials.crew.work())?;
+        flaws::diagnose_flaws(plan, &ask, &proof, self.trials.crew.stop_flag())
     }
 
     /// Adds the results with one fault to advice that holds without faults.
-    pub(super) fn conclude(
+    pub(super) fn add_fault_results(
         &self,
         advice: &mut Advice,
         given: &crate::scenario::Scenario,
-        state: &State,
-        hardened: Hardened,
+        state: &TestedChanges,
+        hardened: HardeningResult,
     ) {
-        let mut left = Tried::default();
+        let mut left = TrialResults::default();
         left.add_problems(hardened.problems);
-        for finding in self.remaining(given, state, &left) {
+        for finding in self.remaining_findings(given, state, &left) {
             let of = finding.workload.clone().unwrap_or_else(|| finding.invariant.clone());
             let why = format!("after one fault: {}. {} Fix: {}", finding.problem, finding.description(), finding.fix);
             advice.remains.push(Remains { of, why });

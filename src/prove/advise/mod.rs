@@ -5,7 +5,7 @@
 //! the advice names the obstacle.
 
 mod faults;
-mod kept;
+mod keep_paths;
 mod peers;
 mod result;
 mod search;
@@ -16,16 +16,16 @@ use std::collections::{BTreeMap, BTreeSet};
 pub use faults::WithFaults;
 pub use result::{Advice, Came, Fix, Needed, Remains};
 
-use super::batch::{Crew, Failed, Work, caught};
-use super::findings::Subject;
+use super::batch::{BatchRunner, Failed, Work, catch_failure};
+use super::findings::ProblemSubject;
 use super::remedies::{Cause, Change};
-use super::review::{self, Monitor, Review};
+use super::review::{self, AssumptionReview, Monitor};
 use super::search::ENUMERATED_SEED;
 use crate::scenario::assumed::Topic;
 use crate::scenario::{self, ObjectName, Scenario, Severity};
 use crate::sim;
-use search::{Search, State, Step};
-use trials::{Trials, Tried, if_healthy};
+use search::{FixSearch, RemedyStep, TestedChanges};
+use trials::{TrialResults, TrialRunner, none_if_never_healthy};
 
 /// The options of a search for advice.
 #[derive(Clone, Debug)]
@@ -51,15 +51,15 @@ impl Default for Question {
 /// The number of simulation events up to which a run is short enough for [`next`] to answer in about a second.
 pub const SHORT_RUN: u64 = 150_000;
 /// The most seeds on which candidate fixes are compared at first. Runs longer than [`SHORT_RUN`] get fewer seeds.
-const FIRST_SEEDS: u64 = 4;
+const MAX_INITIAL_SEEDS: u64 = 4;
 /// The fewest seeds on which the changes are confirmed, however long a run takes.
 const CONFIRMING_SEEDS_MIN: u64 = 8;
 /// One in this many of the seeds that confirm the advice is also run with slow pod start-ups.
-const SLOW_SHARE: usize = 4;
+const SEEDS_PER_SLOW_START_RUN: usize = 4;
 /// The number of seeds that run between two checks for new problems while the advice is confirmed.
 const SEEDS_PER_BATCH: usize = 16;
 /// The most times that the search for fixes resumes because a confirming seed shows a new problem.
-const RESUMPTIONS_MAX: usize = 3;
+const MAX_SEARCH_RESUMPTIONS: usize = 3;
 /// The most failing seeds that are added to the search each time that it resumes.
 const NEW_SEEDS_MAX: usize = 2;
 
@@ -69,41 +69,42 @@ const NEW_SEEDS_MAX: usize = 2;
 /// # Errors
 /// If the unchanged scenario cannot be simulated, or the search is interrupted.
 pub fn advise(plan: &Scenario, asked: &Question, work: &mut Work<'_>) -> Result<Advice, Failed> {
-    let crew = Crew::new(work)?;
-    let stop = Some(crew.stop());
-    crew.tell("testing the unchanged scenario", 0, 0);
-    let review = caught(ENUMERATED_SEED, Vec::new, || Review::new(plan, ENUMERATED_SEED, stop))?;
-    let basis = review.basis(plan);
-    let mut search = Search::new(&basis, Trials::new(&basis, &crew), &asked.keep, ENUMERATED_SEED);
-    let mut unchanged = search.unchanged()?;
+    let crew = BatchRunner::new(work)?;
+    let stop = Some(crew.stop_flag());
+    crew.report_progress("testing the unchanged scenario", 0, 0);
+    let review = catch_failure(ENUMERATED_SEED, Vec::new, || AssumptionReview::new(plan, ENUMERATED_SEED, stop))?;
+    let basis = review.scenario_to_simulate(plan);
+    let mut search = FixSearch::new(&basis, TrialRunner::new(&basis, &crew), &asked.keep, ENUMERATED_SEED);
+    let mut unchanged = search.simulate_unchanged()?;
     let cost = search.trials.cost_per_run();
     search.fixes_peers = cost > SHORT_RUN;
-    search.seeds = (1..=(FIRST_SEEDS * SHORT_RUN / cost).min(FIRST_SEEDS).min(asked.seeds).max(1)).collect();
+    search.seeds =
+        (1..=(MAX_INITIAL_SEEDS * SHORT_RUN / cost).min(MAX_INITIAL_SEEDS).min(asked.seeds).max(1)).collect();
     if search.seeds.len() > 1 {
-        unchanged = search.unchanged()?;
+        unchanged = search.simulate_unchanged()?;
     }
     let affordable = asked.events.map_or(asked.seeds, |most| (most / cost).max(CONFIRMING_SEEDS_MIN));
     let all: Vec<u64> = (1..=affordable.min(asked.seeds).max(1)).collect();
-    let (mut state, mut confirmed) = search.confirmed_changes(&mut unchanged, &all)?;
+    let (mut state, mut confirmed) = search.find_and_confirm_changes(&mut unchanged, &all)?;
     let holds = confirmed.usual.failing.is_empty() && state.blockers.is_empty();
-    let hardened = (asked.faults > 0 && holds).then(|| search.harden(&mut state)).transpose()?;
+    let hardened = (asked.faults > 0 && holds).then(|| search.fix_fault_flaws(&mut state)).transpose()?;
     let had_flaws = hardened.as_ref().is_some_and(|hardened| !hardened.results.flaws_before.is_empty());
     if had_flaws {
         (confirmed, _) = search.confirm(&state, &all, false)?;
     }
-    let mut advice = search.advice(plan, &unchanged, &state, confirmed)?;
+    let mut advice = search.build_advice(plan, &unchanged, &state, confirmed)?;
     if let Some(hardened) = hardened {
-        search.conclude(&mut advice, plan, &state, hardened);
+        search.add_fault_results(&mut advice, plan, &state, hardened);
     }
     // Skipped if some changes are for fault tolerance, because runs without faults would make those look useless.
     if search.trials.cost_per_run() <= SHORT_RUN && !had_flaws {
-        search.weigh(&state, &mut advice.changes)?;
+        search.measure_without_each_change(&state, &mut advice.changes)?;
     }
     advice.application_changes = search.application_changes(&state)?;
-    let changed = Trials::new(plan, &crew).changed(&search::changes(&state.steps));
-    let advised = review.basis(changed.as_ref().unwrap_or(plan));
+    let changed = TrialRunner::new(plan, &crew).with_changes(&search::effective_changes(&state.steps));
+    let advised = review.scenario_to_simulate(changed.as_ref().unwrap_or(plan));
     let monitor = Monitor::new(stop, crew.work().progress);
-    advice.caveats = caught(ENUMERATED_SEED, Vec::new, || review.caveats(&advised, advice.verdict, monitor))?;
+    advice.caveats = catch_failure(ENUMERATED_SEED, Vec::new, || review.caveats(&advised, advice.verdict, monitor))?;
     advice.verdict = advice.caveats.verdict(advice.verdict);
     advice.existing_problems = sim::existing_problems(&basis, ENUMERATED_SEED);
     advice.document = changed.as_ref().map(scenario::document).unwrap_or_default();
@@ -116,50 +117,59 @@ pub fn advise(plan: &Scenario, asked: &Question, work: &mut Work<'_>) -> Result<
 /// # Errors
 /// As [`advise`].
 pub fn next(plan: &Scenario, seed: u64, work: &mut Work<'_>) -> Result<Option<Advice>, Failed> {
-    let crew = Crew::new(work)?;
-    let mut search = Search::new(plan, Trials::new(plan, &crew), &[], seed);
-    let mut unchanged = search.unchanged()?;
+    let crew = BatchRunner::new(work)?;
+    let mut search = FixSearch::new(plan, TrialRunner::new(plan, &crew), &[], seed);
+    let mut unchanged = search.simulate_unchanged()?;
     if unchanged.usual.failing.is_empty() {
         return Ok(None);
     }
-    let (state, confirmed) = search.confirmed_changes(&mut unchanged, &[seed])?;
-    search.advice(plan, &unchanged, &state, confirmed).map(Some)
+    let (state, confirmed) = search.find_and_confirm_changes(&mut unchanged, &[seed])?;
+    search.build_advice(plan, &unchanged, &state, confirmed).map(Some)
 }
 
 /// The results of the final changes on all seeds, with normal and with slow pod start-ups.
-struct Confirmed {
-    usual: Tried,
-    slow: Tried,
+struct ConfirmationResults {
+    usual: TrialResults,
+    slow: TrialResults,
 }
 
-impl Search<'_, '_, '_, '_> {
+impl FixSearch<'_, '_, '_, '_> {
     /// Improves the scenario and confirms the result on `all` seeds. A seed that shows a new problem joins the search,
     /// and `unchanged` is then simulated on it too.
-    fn confirmed_changes(&mut self, unchanged: &mut State, all: &[u64]) -> Result<(State, Confirmed), Failed> {
+    fn find_and_confirm_changes(
+        &mut self,
+        unchanged: &mut TestedChanges,
+        all: &[u64],
+    ) -> Result<(TestedChanges, ConfirmationResults), Failed> {
         let (mut state, mut resumptions) = (unchanged.clone(), 0);
         loop {
             state = self.improve(state)?;
             state = self.without_regressions(unchanged, state)?;
-            let (confirmed, new_seeds) = self.confirm(&state, all, resumptions < RESUMPTIONS_MAX)?;
+            let (confirmed, new_seeds) = self.confirm(&state, all, resumptions < MAX_SEARCH_RESUMPTIONS)?;
             if new_seeds.is_empty() {
                 return Ok((state, confirmed));
             }
             resumptions += 1;
             // With few seeds, fixing only the workloads that they hit would leave no unused seed to confirm the result.
             self.fixes_peers |=
-                all.len() <= 2 * SEEDS_PER_BATCH && self.trials.cost_per_run() > SHORT_RUN / FIRST_SEEDS;
+                all.len() <= 2 * SEEDS_PER_BATCH && self.trials.cost_per_run() > SHORT_RUN / MAX_INITIAL_SEEDS;
             self.seeds.extend(new_seeds);
-            *unchanged = self.unchanged()?;
+            *unchanged = self.simulate_unchanged()?;
             state = self.evaluate(state.steps, &state.blockers)?.unwrap_or_else(|| unchanged.clone());
         }
     }
 
     /// Withdraws the changes that newly violate a cluster-wide invariant or newly block a drain.
-    fn without_regressions(&mut self, unchanged: &State, state: State) -> Result<State, Failed> {
+    fn without_regressions(
+        &mut self,
+        unchanged: &TestedChanges,
+        state: TestedChanges,
+    ) -> Result<TestedChanges, Failed> {
         // An upgrade that was blocked never reached its later problems, so those are not regressions.
         let was_blocked = unchanged.usual.problems.values().any(|problem| problem.severity == Severity::Blocks);
-        let is_no_worse = |state: &State| {
-            let is_serious = |subject: &Subject, severity| subject.workload().is_none() || severity == Severity::Blocks;
+        let is_no_worse = |state: &TestedChanges| {
+            let is_serious =
+                |subject: &ProblemSubject, severity| subject.workload().is_none() || severity == Severity::Blocks;
             let problems = state.usual.problems.values().chain(state.blockers.values());
             let mut serious = problems.filter(|problem| is_serious(&problem.subject, problem.severity));
             was_blocked || serious.all(|problem| unchanged.problems.contains_key(&problem.subject))
@@ -167,22 +177,33 @@ impl Search<'_, '_, '_, '_> {
         if is_no_worse(&state) {
             return Ok(state);
         }
-        self.admit(unchanged.clone(), &state.steps, &is_no_worse, "the usual fix would violate another objective")
+        self.add_acceptable_steps(
+            unchanged.clone(),
+            &state.steps,
+            &is_no_worse,
+            "the usual fix would violate another objective",
+        )
     }
 
     /// Runs the seeds that the search has not used. If `may_resume`, stops at the first seeds that show a new problem,
     /// and returns them.
-    fn confirm(&self, state: &State, all: &[u64], may_resume: bool) -> Result<(Confirmed, Vec<u64>), Failed> {
-        let mut confirmed = Confirmed { usual: state.usual.clone(), slow: state.slow.clone() };
+    fn confirm(
+        &self,
+        state: &TestedChanges,
+        all: &[u64],
+        may_resume: bool,
+    ) -> Result<(ConfirmationResults, Vec<u64>), Failed> {
+        let mut confirmed = ConfirmationResults { usual: state.usual.clone(), slow: state.slow.clone() };
         let rest: Vec<u64> = all.iter().copied().filter(|seed| !self.seeds.contains(seed)).collect();
-        let slow_runs = if state.slow_plan.is_some() { rest.len() / SLOW_SHARE } else { 0 };
-        self.trials.crew.tell("confirming on more seeds", 0, (rest.len() + slow_runs) as u64);
+        let slow_runs = if state.slow_plan.is_some() { rest.len() / SEEDS_PER_SLOW_START_RUN } else { 0 };
+        self.trials.crew.report_progress("confirming on more seeds", 0, (rest.len() + slow_runs) as u64);
         for seeds in rest.chunks(SEEDS_PER_BATCH).take_while(|_| !self.is_out_of_time()) {
-            let slow_seeds = &seeds[..state.slow_plan.as_ref().map_or(0, |_| seeds.len() / SLOW_SHARE)];
+            let slow_seeds = &seeds[..state.slow_plan.as_ref().map_or(0, |_| seeds.len() / SEEDS_PER_SLOW_START_RUN)];
             let slow_plan = state.slow_plan.as_ref().unwrap_or(&state.plan);
-            let [usual, slow] =
-                self.trials.run_until([(&state.plan, seeds), (slow_plan, slow_seeds)], self.trials.crew.over())?;
-            let is_new = |subject: &Subject| {
+            let [usual, slow] = self
+                .trials
+                .run_until([(&state.plan, seeds), (slow_plan, slow_seeds)], self.trials.crew.timeout_callback())?;
+            let is_new = |subject: &ProblemSubject| {
                 let is_blocker = subject.workload().is_some_and(|app| state.blockers.contains_key(&app));
                 !is_blocker && !state.problems.contains_key(subject)
             };
@@ -200,17 +221,19 @@ impl Search<'_, '_, '_, '_> {
     }
 
     /// Fills in what happens without each change. One set of runs leaves a key out for all workloads at once.
-    fn weigh(&self, state: &State, needed: &mut [Needed]) -> Result<(), Failed> {
-        let changes = search::changes(&state.steps);
+    fn measure_without_each_change(&self, state: &TestedChanges, needed: &mut [Needed]) -> Result<(), Failed> {
+        let changes = search::effective_changes(&state.steps);
         let mut without: BTreeMap<String, Came> = BTreeMap::new();
         let keys: BTreeSet<&str> = changes.iter().map(|change| change.setting.key).collect();
         for key in keys.into_iter().take_while(|_| !self.is_out_of_time()) {
-            let mut steps: Vec<Step> = state.steps.clone();
+            let mut steps: Vec<RemedyStep> = state.steps.clone();
             steps.iter_mut().for_each(|step| step.changes.retain(|change| change.setting.key != key));
             let Some(tried) = self.evaluate(steps, &state.blockers)? else { continue };
             for step in &state.steps {
                 let of_key = step.changes.iter().filter(|change| change.setting.key == key);
-                without.extend(of_key.map(|change: &Change| (change.path(), result::came_of(&step.subject, &tried))));
+                without.extend(
+                    of_key.map(|change: &Change| (change.path(), result::results_for_subject(&step.subject, &tried))),
+                );
             }
         }
         for change in needed {
@@ -221,14 +244,16 @@ impl Search<'_, '_, '_, '_> {
 
     /// The workloads that would still drop requests with worse assumptions about SIGTERM handling and keep-alive
     /// clients. Only their own code can prevent that.
-    fn application_changes(&self, state: &State) -> Result<Vec<ObjectName>, Failed> {
-        let changed = self.trials.changed(&search::changes(&state.steps)).filter(|_| !self.is_out_of_time());
-        let Some(worse) = changed.and_then(|plan| review::with_worse(&plan, &[Topic::Sigterm, Topic::KeepAlive]))
+    fn application_changes(&self, state: &TestedChanges) -> Result<Vec<ObjectName>, Failed> {
+        let changed =
+            self.trials.with_changes(&search::effective_changes(&state.steps)).filter(|_| !self.is_out_of_time());
+        let Some(worse) =
+            changed.and_then(|plan| review::with_worse_assumptions(&plan, &[Topic::Sigterm, Topic::KeepAlive]))
         else {
             return Ok(Vec::new());
         };
         let worse = worse.unblocked(&state.blockers.keys().copied().collect());
-        let [tried] = if_healthy(self.trials.run([(&worse, &self.seeds[..])]))?.unwrap_or_default();
+        let [tried] = none_if_never_healthy(self.trials.run([(&worse, &self.seeds[..])]))?.unwrap_or_default();
         let is_cut = |cause: &Cause| matches!(cause, Cause::CutConnections | Cause::IgnoresSigterm);
         let cut = tried
             .problems

@@ -6,8 +6,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::prove::findings::{Problem, Subject};
-use crate::prove::remedies::Survey;
+use crate::prove::findings::{Problem, ProblemSubject};
+use crate::prove::remedies::ScenarioIndex;
 use crate::scenario::Severity;
 use crate::sim::evidence::WorkloadEvidence;
 use crate::sim::scene::likeness;
@@ -22,9 +22,9 @@ pub(super) struct Presumed {
 }
 
 /// The problems of the workloads that have none among `observed`, but are configured like a workload that has one.
-pub(super) fn presumed(survey: &Survey<'_>, observed: &BTreeMap<Subject, Problem>) -> Vec<Presumed> {
+pub(super) fn presumed(survey: &ScenarioIndex<'_>, observed: &BTreeMap<ProblemSubject, Problem>) -> Vec<Presumed> {
     let (plan, likeness) = (survey.plan, likeness(&survey.plan.spec));
-    let class = |app: AppId| (likeness[app], plan.layout.app(app).class);
+    let class = |app: AppId| (likeness[app], plan.layout.workload(app).class);
     // Blocked drains and missing pods depend on scheduling rules and capacity, which a class does not capture.
     let is_transient = |problem: &&Problem| {
         matches!(problem.severity, Severity::Outage | Severity::Errors) && problem.evidence.unavailable.is_none()
@@ -36,7 +36,7 @@ pub(super) fn presumed(survey: &Survey<'_>, observed: &BTreeMap<Subject, Problem
         }
     }
     let presume = |app: AppId| {
-        let (subject, &(observed_in, example)) = (Subject::Workload(app), examples.get(&class(app))?);
+        let (subject, &(observed_in, example)) = (ProblemSubject::Workload(app), examples.get(&class(app))?);
         let is_exposed = survey.has_clients(app) && !plan.accepts(app, example.severity);
         (is_exposed && plan.role(app) == plan.role(observed_in) && !observed.contains_key(&subject)).then(|| Presumed {
             problem: Problem { subject, evidence: WorkloadEvidence::default(), ..example.clone() },
@@ -70,10 +70,10 @@ mod tests {
         let plan = scenario::parse("peers", &text, &[], None).unwrap_or_else(|refused| panic!("{refused:#}"));
         let harmed = plan.spec.apps.ids().find(|app| plan.spec.apps[*app].name == "harmed").unwrap();
         let peers = |severity| {
-            let (subject, evidence) = (Subject::Workload(harmed), WorkloadEvidence::default());
+            let (subject, evidence) = (ProblemSubject::Workload(harmed), WorkloadEvidence::default());
             let problem =
                 Problem { subject, severity, causes: vec![Cause::NoPdb], accepted: false, evidence, reason: None };
-            let all = presumed(&Survey::new(&plan), &[(problem.subject.clone(), problem)].into());
+            let all = presumed(&ScenarioIndex::new(&plan), &[(problem.subject.clone(), problem)].into());
             let name = |peer: &Presumed| plan.spec.apps[peer.problem.subject.workload().unwrap()].name.clone();
             all.iter().map(name).collect::<Vec<_>>()
         };

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::Confirmed;
-use super::search::{self, Search, State};
-use super::trials::Tried;
+use super::ConfirmationResults;
+use super::search::{self, FixSearch, TestedChanges};
+use super::trials::TrialResults;
 use crate::base::{ColdSort, CollectMap};
 use crate::prove::batch::Failed;
-use crate::prove::findings::{self, Problem, Subject};
-use crate::prove::remedies::{self, Change, Survey};
+use crate::prove::findings::{self, Problem, ProblemSubject};
+use crate::prove::remedies::{self, Change, ScenarioIndex};
 use crate::scenario::{ObjectName, Scenario};
 use crate::sim::MODEL_VERSION;
 use crate::sim::caveats::Caveats;
@@ -147,8 +147,8 @@ impl Advice {
 }
 
 /// The results of a candidate fix for one workload or invariant, with slow start-ups if those fail more often.
-pub(super) fn came_of(subject: &Subject, state: &State) -> Came {
-    let of = |tried: &Tried| {
+pub(super) fn results_for_subject(subject: &ProblemSubject, state: &TestedChanges) -> Came {
+    let of = |tried: &TrialResults| {
         let evidence = tried.problems.get(subject).map(|problem| &problem.evidence);
         Came {
             failing: tried.failing.iter().filter(|(_, subjects)| subjects.contains(subject)).count() as u64,
@@ -161,7 +161,7 @@ pub(super) fn came_of(subject: &Subject, state: &State) -> Came {
     if slow.failing > usual.failing { slow } else { usual }
 }
 
-fn needed(change: &Change) -> Needed {
+fn advised_change(change: &Change) -> Needed {
     Needed {
         path: change.path(),
         of: change.workload().unwrap_or(&change.table).to_owned(),
@@ -173,27 +173,31 @@ fn needed(change: &Change) -> Needed {
     }
 }
 
-fn located(survey: &Survey<'_>, given: &Scenario, problem: &Problem) -> Finding {
+fn finding_with_location(survey: &ScenarioIndex<'_>, given: &Scenario, problem: &Problem) -> Finding {
     let location = problem.subject.workload().and_then(|app| given.location(app));
-    Finding { location, at_s: None, chain: Vec::new(), ..findings::finding(survey, problem, None) }
+    Finding { location, at_s: None, chain: Vec::new(), ..findings::describe_problem(survey, problem, None) }
 }
 
-impl Search<'_, '_, '_, '_> {
+impl FixSearch<'_, '_, '_, '_> {
     /// Builds the advice, except for the parts that need further simulations. `given` supplies the workloads' source
     /// locations.
-    pub(super) fn advice(
+    pub(super) fn build_advice(
         &self,
         given: &Scenario,
-        unchanged: &State,
-        state: &State,
-        confirmed: Confirmed,
+        unchanged: &TestedChanges,
+        state: &TestedChanges,
+        confirmed: ConfirmationResults,
     ) -> Result<Advice, Failed> {
         let plan = self.survey.plan;
-        let after = match self.trials.changed(&search::changes(&state.steps)).filter(|_| !state.blockers.is_empty()) {
+        let after = match self
+            .trials
+            .with_changes(&search::effective_changes(&state.steps))
+            .filter(|_| !state.blockers.is_empty())
+        {
             Some(still_blocked) => self.trials.run([(&still_blocked, &self.seeds[..])])?[0].came,
             None => confirmed.usual.came,
         };
-        let findings = self.remaining(given, state, &confirmed.usual);
+        let findings = self.remaining_findings(given, state, &confirmed.usual);
         let at_limit = confirmed.usual.failing.iter().any(|(_, subjects)| subjects.is_empty()).then(|| Remains {
             of: LIMIT.to_owned(),
             why: "a simulation limit is reached before the upgrade ends; raise it in [limits]".to_owned(),
@@ -227,21 +231,21 @@ impl Search<'_, '_, '_, '_> {
     }
 
     /// The changes in effect, by problem and as one list, each ordered worst problem first.
-    fn fixes(&self, given: &Scenario, unchanged: &State, state: &State) -> (Vec<Fix>, Vec<Needed>) {
+    fn fixes(&self, given: &Scenario, unchanged: &TestedChanges, state: &TestedChanges) -> (Vec<Fix>, Vec<Needed>) {
         let mut changes: BTreeMap<String, &Change> =
-            search::changes(&state.steps).into_iter().map(|change| (change.path(), change)).collect_map();
-        let mut paths: BTreeMap<&Subject, Vec<String>> = BTreeMap::new();
+            search::effective_changes(&state.steps).into_iter().map(|change| (change.path(), change)).collect_map();
+        let mut paths: BTreeMap<&ProblemSubject, Vec<String>> = BTreeMap::new();
         for step in &state.steps {
             let known = paths.entry(&step.subject).or_default();
             let new: Vec<String> = step.changes.iter().map(Change::path).filter(|it| !known.contains(it)).collect();
             known.extend(new);
         }
-        let fix = |(subject, paths): (&Subject, Vec<String>)| {
+        let fix = |(subject, paths): (&ProblemSubject, Vec<String>)| {
             let usual = unchanged.usual.problems.get(subject);
-            let finding = located(&self.survey, given, usual.or(self.original.get(subject))?);
-            let fix = remedies::summary(paths.iter().filter_map(|path| changes.get(path).copied()));
+            let finding = finding_with_location(&self.survey, given, usual.or(self.original.get(subject))?);
+            let fix = remedies::summarize_changes(paths.iter().filter_map(|path| changes.get(path).copied()));
             let example = self.peers.get(subject).copied().filter(|_| usual.is_none());
-            let observed = example.map_or_else(|| subject.clone(), Subject::Workload);
+            let observed = example.map_or_else(|| subject.clone(), ProblemSubject::Workload);
             let only_with_slow_start =
                 !unchanged.usual.problems.contains_key(&observed) && unchanged.slow.problems.contains_key(&observed);
             let observed_in = example.map(|app| self.survey.plan.object(app).clone());
@@ -250,32 +254,41 @@ impl Search<'_, '_, '_, '_> {
             Some(Fix { finding, paths, only_with_slow_start, observed_in })
         };
         let mut fixes: Vec<Fix> = paths.into_iter().filter_map(fix).collect();
-        fixes.cold_sort_by_key(|fix| (fix.only_with_slow_start, findings::rank(&fix.finding)));
+        fixes.cold_sort_by_key(|fix| (fix.only_with_slow_start, findings::sort_key(&fix.finding)));
         let in_order = fixes.iter().flat_map(|fix| &fix.paths).filter_map(|path| changes.remove(path));
-        let changes = in_order.map(needed).collect();
+        let changes = in_order.map(advised_change).collect();
         (fixes, changes)
     }
 
     /// The problems that remain, each with the reason why no change removes it.
-    pub(super) fn remaining(&self, given: &Scenario, state: &State, confirmed: &Tried) -> Vec<Finding> {
-        let survey = Survey::new(&state.plan);
+    pub(super) fn remaining_findings(
+        &self,
+        given: &Scenario,
+        state: &TestedChanges,
+        confirmed: &TrialResults,
+    ) -> Vec<Finding> {
+        let survey = ScenarioIndex::new(&state.plan);
         let is_blocker =
             |problem: &&Problem| problem.subject.workload().is_some_and(|it| state.blockers.contains_key(&it));
         let blockers = state.blockers.values().map(|problem| (&self.survey, problem));
         let others = confirmed.problems.values().filter(|it| !is_blocker(it)).map(|problem| (&survey, problem));
-        let describe = |(survey, problem): (&Survey<'_>, &Problem)| {
+        let describe = |(survey, problem): (&ScenarioIndex<'_>, &Problem)| {
             let remedy = survey.remedy(problem.subject.workload(), &problem.causes);
-            let is_kept = remedy.standard.iter().chain(remedy.alternatives.iter().flatten()).any(|it| self.is_kept(it));
+            let is_kept = remedy
+                .standard
+                .iter()
+                .chain(remedy.alternatives.iter().flatten())
+                .any(|it| self.is_forbidden_by_keep(it));
             let fix = match self.withdrawn.get(&problem.subject) {
                 Some(why) => format!("no safe change, because {why}"),
                 None if is_kept => format!("{}, which --keep rules out", remedy.summary()),
                 None if self.is_out_of_time() => remedy.summary(),
                 None => remedy.manual,
             };
-            Finding { fix, ..located(survey, given, problem) }
+            Finding { fix, ..finding_with_location(survey, given, problem) }
         };
         let mut findings: Vec<Finding> = blockers.chain(others).map(describe).collect();
-        findings.cold_sort_by_key(findings::rank);
+        findings.cold_sort_by_key(findings::sort_key);
         findings
     }
 }

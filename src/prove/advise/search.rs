@@ -8,50 +8,50 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::peers::{self, Presumed};
-use super::trials::{Trials, Tried, if_healthy, with_slow_start};
+use super::trials::{TrialResults, TrialRunner, none_if_never_healthy, with_slow_start};
 use crate::base::Span;
 use crate::prove::batch::Failed;
-use crate::prove::findings::{Problem, Subject};
-use crate::prove::remedies::{Change, Remedy, Survey, change};
+use crate::prove::findings::{Problem, ProblemSubject};
+use crate::prove::remedies::{Change, Remedy, ScenarioIndex, change};
 use crate::scenario::{Scenario, Severity};
 use crate::world::ids::AppId;
 
 /// The most rounds of remedies. Each round uncovers problems that were hidden by the problems fixed before.
 const ROUNDS_MAX: usize = 12;
 /// The most values that are tried for one scenario key.
-const VALUES_MAX: usize = 3;
+const MAX_VALUES_PER_KEY: usize = 3;
 /// A change counts as helping only if the time at risk without the change exceeds 1.5 times the time with it, plus this
 /// margin. An estimate of the noise between two runs that differ in unrelated settings.
-const NOISE: Span = Span::millis(100);
+const TIME_AT_RISK_NOISE: Span = Span::millis(100);
 
 /// Changes that are made and removed together.
 #[derive(Clone, Debug)]
-pub(super) struct Step {
+pub(super) struct RemedyStep {
     pub(super) changes: Vec<Change>,
     /// Whether the changes are standard practice, and so are kept even if the simulated seeds do not need them.
     is_standard: bool,
     /// The workload or invariant whose problem these changes address.
-    pub(super) subject: Subject,
+    pub(super) subject: ProblemSubject,
 }
 
 /// A set of changes with its results on the search's seeds.
 #[derive(Clone, Debug)]
-pub(super) struct State {
-    pub(super) steps: Vec<Step>,
+pub(super) struct TestedChanges {
+    pub(super) steps: Vec<RemedyStep>,
     /// The drain blockers that no change removes. They are simulated as removed, so that the other fixes can be tested.
     pub(super) blockers: BTreeMap<AppId, Problem>,
     /// The scenario with the steps applied and without the `blockers`.
     pub(super) plan: Scenario,
     /// `plan` with slow pod start-ups, if any workload is to be tested that way.
     pub(super) slow_plan: Option<Scenario>,
-    pub(super) usual: Tried,
-    pub(super) slow: Tried,
+    pub(super) usual: TrialResults,
+    pub(super) slow: TrialResults,
     /// The problems found with normal start-ups, slow start-ups or injected faults.
-    pub(super) problems: BTreeMap<Subject, Problem>,
+    pub(super) problems: BTreeMap<ProblemSubject, Problem>,
 }
 
 /// The changes in effect. A later step overrides an earlier one's value for the same key.
-pub(super) fn changes(steps: &[Step]) -> Vec<&Change> {
+pub(super) fn effective_changes(steps: &[RemedyStep]) -> Vec<&Change> {
     let mut seen = BTreeSet::new();
     let latest_first = steps.iter().flat_map(|step| &step.changes).rev();
     let mut changes: Vec<&Change> = latest_first.filter(|change| seen.insert(change.path())).collect();
@@ -60,7 +60,7 @@ pub(super) fn changes(steps: &[Step]) -> Vec<&Change> {
 }
 
 /// Whether the problem leaves the upgrade unfinished or a workload permanently unavailable.
-fn is_lasting(problem: &Problem) -> bool {
+fn is_permanent(problem: &Problem) -> bool {
     problem.severity == Severity::Blocks || problem.evidence.unavailable.is_some()
 }
 
@@ -70,8 +70,8 @@ fn is_worse(one: Option<&Problem>, other: Option<&Problem>) -> bool {
         other.is_none_or(|other| {
             let (risk, other_risk) = (one.evidence.at_risk, other.evidence.at_risk);
             one.severity < other.severity
-                || is_lasting(one) && !is_lasting(other)
-                || one.severity == other.severity && risk > other_risk + other_risk / 2 + NOISE
+                || is_permanent(one) && !is_permanent(other)
+                || one.severity == other.severity && risk > other_risk + other_risk / 2 + TIME_AT_RISK_NOISE
         })
     })
 }
@@ -89,14 +89,14 @@ struct Candidate {
 /// A candidate's results on the first seeds of the search.
 #[derive(Clone, Default)]
 struct Simulated {
-    usual: Tried,
-    slow: Tried,
+    usual: TrialResults,
+    slow: TrialResults,
 }
 
 /// The state of the search for fixes to one scenario.
-pub(super) struct Search<'p, 'c, 'a, 'w> {
-    pub(super) trials: Trials<'p, 'c, 'a, 'w>,
-    pub(super) survey: Survey<'p>,
+pub(super) struct FixSearch<'p, 'c, 'a, 'w> {
+    pub(super) trials: TrialRunner<'p, 'c, 'a, 'w>,
+    pub(super) survey: ScenarioIndex<'p>,
     /// The scenario keys that must not change (`--keep`).
     keep: &'p [String],
     /// The seeds on which candidate fixes are compared. Seeds are only ever appended.
@@ -105,22 +105,22 @@ pub(super) struct Search<'p, 'c, 'a, 'w> {
     /// Whether a standard fix is also applied to the workloads that are configured alike.
     pub(super) fixes_peers: bool,
     /// The subjects that were changed for that reason, each with the workload that showed the problem.
-    pub(super) peers: BTreeMap<Subject, AppId>,
+    pub(super) peers: BTreeMap<ProblemSubject, AppId>,
     /// The values that were tried, by scenario key.
     tried: BTreeMap<String, Vec<String>>,
     /// The problem of each workload or invariant before any change was made for it.
-    pub(super) original: BTreeMap<Subject, Problem>,
+    pub(super) original: BTreeMap<ProblemSubject, Problem>,
     /// The workloads and invariants whose changes were withdrawn, each with the reason.
-    pub(super) withdrawn: BTreeMap<Subject, String>,
+    pub(super) withdrawn: BTreeMap<ProblemSubject, String>,
     /// The fault kinds that each candidate fix must also tolerate.
     pub(super) fault_kinds: Vec<&'static crate::fault::FaultEntry>,
 }
 
-impl<'p, 'c, 'a, 'w> Search<'p, 'c, 'a, 'w> {
-    pub(super) fn new(plan: &'p Scenario, trials: Trials<'p, 'c, 'a, 'w>, keep: &'p [String], seed: u64) -> Self {
-        Search {
+impl<'p, 'c, 'a, 'w> FixSearch<'p, 'c, 'a, 'w> {
+    pub(super) fn new(plan: &'p Scenario, trials: TrialRunner<'p, 'c, 'a, 'w>, keep: &'p [String], seed: u64) -> Self {
+        FixSearch {
             trials,
-            survey: Survey::new(plan),
+            survey: ScenarioIndex::new(plan),
             keep,
             seeds: vec![seed],
             simulated: RefCell::default(),
@@ -134,39 +134,45 @@ impl<'p, 'c, 'a, 'w> Search<'p, 'c, 'a, 'w> {
     }
 
     pub(super) fn is_out_of_time(&self) -> bool {
-        self.trials.crew.over()()
+        self.trials.crew.timeout_callback()()
     }
 
     /// Simulates the unchanged scenario. Unlike for a candidate fix, a failure to run is an error.
-    pub(super) fn unchanged(&self) -> Result<State, Failed> {
+    pub(super) fn simulate_unchanged(&self) -> Result<TestedChanges, Failed> {
         self.simulate(self.survey.plan.clone(), Vec::new(), BTreeMap::new())
     }
 
     /// Simulates a candidate set of changes. `None` if they make the scenario invalid or the cluster never healthy.
     pub(super) fn evaluate(
         &self,
-        steps: Vec<Step>,
+        steps: Vec<RemedyStep>,
         blockers: &BTreeMap<AppId, Problem>,
-    ) -> Result<Option<State>, Failed> {
-        let Some(plan) = self.trials.changed(&changes(&steps)) else { return Ok(None) };
+    ) -> Result<Option<TestedChanges>, Failed> {
+        let Some(plan) = self.trials.with_changes(&effective_changes(&steps)) else { return Ok(None) };
         let plan = if blockers.is_empty() { plan } else { plan.unblocked(&blockers.keys().copied().collect()) };
-        if_healthy(self.simulate(plan, steps, blockers.clone()))
+        none_if_never_healthy(self.simulate(plan, steps, blockers.clone()))
     }
 
-    fn simulate(&self, plan: Scenario, steps: Vec<Step>, blockers: BTreeMap<AppId, Problem>) -> Result<State, Failed> {
+    fn simulate(
+        &self,
+        plan: Scenario,
+        steps: Vec<RemedyStep>,
+        blockers: BTreeMap<AppId, Problem>,
+    ) -> Result<TestedChanges, Failed> {
         // A fix must not depend on a quick start-up, and neither may a verdict if the start-up time is only assumed.
         let changed: BTreeSet<AppId> = steps.iter().filter_map(|step| step.subject.workload()).collect();
         let is_tested = |app: &AppId| changed.contains(app) || self.survey.is_start_up_assumed(*app);
         let served = plan.spec.apps.ids().filter(|app| self.survey.has_clients(*app));
         let slow_plan = with_slow_start(&plan, served.filter(is_tested));
-        let values = changes(&steps).into_iter().map(|change| (change.path(), change.value.clone())).collect();
+        let values =
+            effective_changes(&steps).into_iter().map(|change| (change.path(), change.value.clone())).collect();
         let candidate = Candidate { values, changed, blockers: blockers.keys().copied().collect() };
         let Simulated { usual, slow } = self.results(candidate, &plan, slow_plan.as_ref())?;
         let mut both = usual.clone();
         both.add_problems(slow.problems.values().filter(|problem| problem.subject.workload().is_some()).cloned());
         both.add_problems(self.fault_problems(&plan)?);
         both.problems.retain(|subject, _| subject.workload().is_none_or(|app| !blockers.contains_key(&app)));
-        Ok(State { steps, blockers, plan, slow_plan, usual, slow, problems: both.problems })
+        Ok(TestedChanges { steps, blockers, plan, slow_plan, usual, slow, problems: both.problems })
     }
 
     /// Simulates a candidate on those of the search's seeds on which it has not run yet.
@@ -182,30 +188,30 @@ impl<'p, 'c, 'a, 'w> Search<'p, 'c, 'a, 'w> {
 
     /// Applies remedies until none is left to try, then removes those that do not help. If time runs out, returns the
     /// last state in which the changes did no lasting harm.
-    pub(super) fn improve(&mut self, mut state: State) -> Result<State, Failed> {
+    pub(super) fn improve(&mut self, mut state: TestedChanges) -> Result<TestedChanges, Failed> {
         let mut harmless = state.clone();
         for round in 1..=ROUNDS_MAX {
             if self.is_out_of_time() {
                 break;
             }
-            self.trials.crew.tell("testing fixes, round", round as u64, 0);
-            let Some(next) = self.round(&state)? else { break };
+            self.trials.crew.report_progress("testing fixes, round", round as u64, 0);
+            let Some(next) = self.apply_next_remedies(&state)? else { break };
             state = next;
-            if !state.problems.values().any(|problem| self.is_new_and_lasting(problem)) {
+            if !state.problems.values().any(|problem| self.is_new_permanent_problem(problem)) {
                 harmless = state.clone();
             }
         }
-        self.pruned(harmless)
+        self.remove_useless_steps(harmless)
     }
 
-    fn is_new_and_lasting(&self, problem: &Problem) -> bool {
-        is_lasting(problem) && self.original.get(&problem.subject).is_some_and(|original| !is_lasting(original))
+    fn is_new_permanent_problem(&self, problem: &Problem) -> bool {
+        is_permanent(problem) && self.original.get(&problem.subject).is_some_and(|original| !is_permanent(original))
     }
 
     /// Applies the next untried remedy for every problem and simulates the result. `None` if there is nothing left to
     /// try.
-    fn round(&mut self, state: &State) -> Result<Option<State>, Failed> {
-        let survey = Survey::new(&state.plan);
+    fn apply_next_remedies(&mut self, state: &TestedChanges) -> Result<Option<TestedChanges>, Failed> {
+        let survey = ScenarioIndex::new(&state.plan);
         let (mut kept, mut blockers, mut added) = (state.steps.clone(), state.blockers.clone(), Vec::new());
         let mut stuck = Vec::new();
         for (subject, problem) in &state.problems {
@@ -220,7 +226,7 @@ impl<'p, 'c, 'a, 'w> Search<'p, 'c, 'a, 'w> {
         }
         let mut is_changed = !added.is_empty();
         for problem in stuck {
-            if self.is_new_and_lasting(problem) && kept.iter().any(|step| step.subject == problem.subject) {
+            if self.is_new_permanent_problem(problem) && kept.iter().any(|step| step.subject == problem.subject) {
                 kept.retain(|step| step.subject != problem.subject);
                 let why = problem.evidence.pending.as_deref().unwrap_or("a replacement pod does not become Ready");
                 self.withdrawn.insert(problem.subject.clone(), format!("the usual fix would block the drain: {why}"));
@@ -237,25 +243,28 @@ impl<'p, 'c, 'a, 'w> Search<'p, 'c, 'a, 'w> {
             let values = self.tried.entry(change.path()).or_default();
             values.extend(Some(change.value.clone()).filter(|value| !values.contains(value)));
         }
-        let all = || kept.iter().chain(&added).cloned().collect::<Vec<Step>>();
+        let all = || kept.iter().chain(&added).cloned().collect::<Vec<RemedyStep>>();
         if let Some(next) = self.evaluate(all(), &blockers)? {
             return Ok(Some(next));
         }
         // The usual reason for an unusable candidate is that the added replicas do not fit, so try more nodes.
-        let nodes = self.trials.changed(&changes(&all())).and_then(|plan| Survey::new(&plan).more_nodes(None));
-        if let Some((nodes, step)) = nodes.filter(|nodes| !self.is_kept(nodes)).zip(added.first()) {
-            let nodes = Step { changes: vec![nodes], is_standard: false, subject: step.subject.clone() };
+        let nodes = self
+            .trials
+            .with_changes(&effective_changes(&all()))
+            .and_then(|plan| ScenarioIndex::new(&plan).more_nodes(None));
+        if let Some((nodes, step)) = nodes.filter(|nodes| !self.is_forbidden_by_keep(nodes)).zip(added.first()) {
+            let nodes = RemedyStep { changes: vec![nodes], is_standard: false, subject: step.subject.clone() };
             if let Some(next) = self.evaluate([all(), vec![nodes]].concat(), &blockers)? {
                 return Ok(Some(next));
             }
         }
         let Some(base) = self.evaluate(kept, &blockers)? else { return Ok(None) };
         let why = "the usual fix makes the scenario invalid, or its pods do not fit on the nodes";
-        self.admit(base, &added, &|_| true, why).map(Some)
+        self.add_acceptable_steps(base, &added, &|_| true, why).map(Some)
     }
 
     /// The standard fixes for the workloads that are configured like one with a problem.
-    fn steps_for_peers(&mut self, survey: &Survey<'_>, state: &State) -> Vec<Step> {
+    fn steps_for_peers(&mut self, survey: &ScenarioIndex<'_>, state: &TestedChanges) -> Vec<RemedyStep> {
         let mut steps = Vec::new();
         for Presumed { problem, observed_in } in peers::presumed(survey, &state.problems) {
             let subject = problem.subject.clone();
@@ -272,22 +281,22 @@ impl<'p, 'c, 'a, 'w> Search<'p, 'c, 'a, 'w> {
     }
 
     /// The first part of a remedy that is allowed and has not been tried.
-    fn next_step(&self, subject: &Subject, remedy: Remedy) -> Option<Step> {
+    fn next_step(&self, subject: &ProblemSubject, remedy: Remedy) -> Option<RemedyStep> {
         if self.withdrawn.contains_key(subject) {
             return None;
         }
         let is_untried = |change: &Change| {
             let values = self.tried.get(&change.path());
-            values.is_none_or(|values| values.len() < VALUES_MAX && !values.contains(&change.value))
+            values.is_none_or(|values| values.len() < MAX_VALUES_PER_KEY && !values.contains(&change.value))
         };
-        let standard = Some(self.allowed(remedy.standard)).filter(|changes| changes.iter().any(is_untried));
-        let mut alternatives = remedy.alternatives.into_iter().map(|changes| self.allowed(changes));
+        let standard = Some(self.allowed_changes(remedy.standard)).filter(|changes| changes.iter().any(is_untried));
+        let mut alternatives = remedy.alternatives.into_iter().map(|changes| self.allowed_changes(changes));
         let is_standard = standard.is_some();
         let changes = standard.or_else(|| alternatives.find(|changes| changes.iter().any(is_untried)))?;
-        Some(Step { changes, is_standard, subject: subject.clone() })
+        Some(RemedyStep { changes, is_standard, subject: subject.clone() })
     }
 
-    pub(super) fn is_kept(&self, change: &Change) -> bool {
+    pub(super) fn is_forbidden_by_keep(&self, change: &Change) -> bool {
         let path = change.path();
         self.keep
             .iter()
@@ -295,26 +304,27 @@ impl<'p, 'c, 'a, 'w> Search<'p, 'c, 'a, 'w> {
     }
 
     /// Leaves out the changes that `--keep` forbids, and any change that is useless or invalid without a forbidden one.
-    fn allowed(&self, mut changes: Vec<Change>) -> Vec<Change> {
-        let lacks = |setting| changes.iter().any(|change| change.setting == setting && self.is_kept(change));
+    fn allowed_changes(&self, mut changes: Vec<Change>) -> Vec<Change> {
+        let lacks =
+            |setting| changes.iter().any(|change| change.setting == setting && self.is_forbidden_by_keep(change));
         let lacks_replica = lacks(change::REPLICAS) || lacks(change::HPA_MIN);
-        let lacks_sleep = lacks(change::GRACE) || lacks(change::PRE_STOP);
+        let lacks_sleep = lacks(change::GRACE_PERIOD) || lacks(change::PRE_STOP);
         changes.retain(|it| {
             let needs_replica = [change::REPLICAS, change::HPA_MIN, change::HPA_MAX, change::PDB].contains(&it.setting);
-            let needs_sleep = [change::PRE_STOP, change::GRACE].contains(&it.setting);
-            !(self.is_kept(it) || lacks_replica && needs_replica || lacks_sleep && needs_sleep)
+            let needs_sleep = [change::PRE_STOP, change::GRACE_PERIOD].contains(&it.setting);
+            !(self.is_forbidden_by_keep(it) || lacks_replica && needs_replica || lacks_sleep && needs_sleep)
         });
         changes
     }
 
     /// Adds as many of `steps` to `state` as pass `is_acceptable`, by bisection. The others are withdrawn.
-    pub(super) fn admit(
+    pub(super) fn add_acceptable_steps(
         &mut self,
-        mut state: State,
-        steps: &[Step],
-        is_acceptable: &dyn Fn(&State) -> bool,
+        mut state: TestedChanges,
+        steps: &[RemedyStep],
+        is_acceptable: &dyn Fn(&TestedChanges) -> bool,
         why_not: &str,
-    ) -> Result<State, Failed> {
+    ) -> Result<TestedChanges, Failed> {
         let mut parts = vec![steps];
         while let Some(part) = parts.pop().filter(|_| !self.is_out_of_time()) {
             match (self.evaluate([&state.steps, part].concat(), &state.blockers)?.filter(is_acceptable), part) {
@@ -331,8 +341,9 @@ impl<'p, 'c, 'a, 'w> Search<'p, 'c, 'a, 'w> {
     }
 
     /// Removes the optional changes that do not help, one scenario key at a time, starting with the latest key.
-    fn pruned(&mut self, mut state: State) -> Result<State, Failed> {
-        let key_of = |step: &Step| step.changes.first().filter(|_| !step.is_standard).map(|change| change.setting.key);
+    fn remove_useless_steps(&mut self, mut state: TestedChanges) -> Result<TestedChanges, Failed> {
+        let key_of =
+            |step: &RemedyStep| step.changes.first().filter(|_| !step.is_standard).map(|change| change.setting.key);
         let mut keys: Vec<&str> = state.steps.iter().rev().filter_map(key_of).collect();
         let mut seen = BTreeSet::new();
         keys.retain(|key| seen.insert(*key));
@@ -340,17 +351,18 @@ impl<'p, 'c, 'a, 'w> Search<'p, 'c, 'a, 'w> {
             if self.is_out_of_time() {
                 break;
             }
-            self.trials.crew.tell("removing changes that do not help", 0, 0);
+            self.trials.crew.report_progress("removing changes that do not help", 0, 0);
             let rest = state.steps.iter().filter(|step| key_of(step) != Some(key)).cloned().collect();
             let Some(without) = self.evaluate(rest, &state.blockers)? else { continue };
-            let needs = |subject: &Subject| is_worse(without.problems.get(subject), state.problems.get(subject));
+            let needs = |subject: &ProblemSubject| is_worse(without.problems.get(subject), state.problems.get(subject));
             let is_needed_by_any = without.problems.keys().any(needs);
-            let is_needed = |step: &Step| match step.changes.iter().all(|change| change.workload().is_some()) {
+            let is_needed = |step: &RemedyStep| match step.changes.iter().all(|change| change.workload().is_some()) {
                 _ if key_of(step) != Some(key) => true,
                 true => needs(&step.subject),
                 false => is_needed_by_any,
             };
-            let (needed, useless): (Vec<Step>, Vec<Step>) = state.steps.iter().cloned().partition(is_needed);
+            let (needed, useless): (Vec<RemedyStep>, Vec<RemedyStep>) =
+                state.steps.iter().cloned().partition(is_needed);
             // Allow these changes to be tried again, because they may help on additional seeds.
             for change in useless.iter().flat_map(|step| &step.changes) {
                 self.tried.remove(&change.path());

@@ -7,9 +7,9 @@ use std::sync::atomic::Ordering;
 
 use super::Came;
 use crate::engine::Dist;
-use crate::prove::batch::{Crew, Failed, caught};
-use crate::prove::findings::{Problem, Subject, diagnose};
-use crate::prove::remedies::{Change, Survey};
+use crate::prove::batch::{BatchRunner, Failed, catch_failure};
+use crate::prove::findings::{Problem, ProblemSubject, diagnose};
+use crate::prove::remedies::{Change, ScenarioIndex};
 use crate::scenario::{self, Scenario};
 use crate::sim::outcome::Verdict;
 use crate::sim::{self, Needs, Outcome, Watch};
@@ -18,18 +18,18 @@ use crate::world::spec::OnSigterm;
 
 /// The results of one scenario on some seeds.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Tried {
+pub(super) struct TrialResults {
     pub(super) came: Came,
     /// The worst problem of each workload or invariant on any seed, with the causes from all seeds. Accepted problems
     /// are left out.
-    pub(super) problems: BTreeMap<Subject, Problem>,
+    pub(super) problems: BTreeMap<ProblemSubject, Problem>,
     /// The failing seeds, each with the workloads or invariants that have a problem. That set is empty for a seed that
     /// only reached a simulation limit.
-    pub(super) failing: Vec<(u64, BTreeSet<Subject>)>,
+    pub(super) failing: Vec<(u64, BTreeSet<ProblemSubject>)>,
 }
 
-impl Tried {
-    fn of(seed: u64, outcome: &Outcome, survey: &Survey<'_>) -> Tried {
+impl TrialResults {
+    fn of(seed: u64, outcome: &Outcome, survey: &ScenarioIndex<'_>) -> TrialResults {
         let came = Came {
             seeds: 1,
             failing: u64::from(outcome.verdict != Verdict::Holds),
@@ -38,7 +38,7 @@ impl Tried {
             seconds: outcome.upgrade.seconds,
             extra_node_hours: outcome.cost.extra_node_hours,
         };
-        let mut tried = Tried { came, ..Tried::default() };
+        let mut tried = TrialResults { came, ..TrialResults::default() };
         tried.add_problems(diagnose(survey, outcome).into_iter().filter(|problem| !problem.accepted));
         if outcome.verdict != Verdict::Holds {
             tried.failing.push((seed, tried.problems.keys().cloned().collect()));
@@ -47,7 +47,7 @@ impl Tried {
     }
 
     /// Adds the results of more seeds.
-    pub(super) fn add(&mut self, more: Tried) {
+    pub(super) fn add(&mut self, more: TrialResults) {
         let (sum, part) = (&mut self.came, more.came);
         (sum.seeds, sum.failing, sum.lost) = (sum.seeds + part.seeds, sum.failing + part.failing, sum.lost + part.lost);
         sum.exposed_s = sum.exposed_s.max(part.exposed_s);
@@ -77,17 +77,17 @@ impl Tried {
 const GROUPS_PER_COST: u64 = 16;
 
 /// Builds and runs variants of one scenario.
-pub(super) struct Trials<'p, 'c, 'a, 'w> {
+pub(super) struct TrialRunner<'p, 'c, 'a, 'w> {
     plan: &'p Scenario,
     document: String,
-    pub(super) crew: &'c Crew<'a, 'w>,
+    pub(super) crew: &'c BatchRunner<'a, 'w>,
     /// The most simulation events of any run so far.
     events_per_run: Cell<u64>,
 }
 
-impl<'p, 'c, 'a, 'w> Trials<'p, 'c, 'a, 'w> {
-    pub(super) fn new(plan: &'p Scenario, crew: &'c Crew<'a, 'w>) -> Trials<'p, 'c, 'a, 'w> {
-        Trials { plan, document: scenario::document(plan), crew, events_per_run: Cell::new(1) }
+impl<'p, 'c, 'a, 'w> TrialRunner<'p, 'c, 'a, 'w> {
+    pub(super) fn new(plan: &'p Scenario, crew: &'c BatchRunner<'a, 'w>) -> TrialRunner<'p, 'c, 'a, 'w> {
+        TrialRunner { plan, document: scenario::document(plan), crew, events_per_run: Cell::new(1) }
     }
 
     /// The cost of the longest run so far, in simulation events of a small cluster. Unlike time, this is the same on
@@ -97,7 +97,7 @@ impl<'p, 'c, 'a, 'w> Trials<'p, 'c, 'a, 'w> {
     }
 
     /// The scenario with these changes; `None` if it is invalid with them.
-    pub(super) fn changed(&self, changes: &[&Change]) -> Option<Scenario> {
+    pub(super) fn with_changes(&self, changes: &[&Change]) -> Option<Scenario> {
         if changes.is_empty() {
             return Some(self.plan.clone());
         }
@@ -106,18 +106,18 @@ impl<'p, 'c, 'a, 'w> Trials<'p, 'c, 'a, 'w> {
     }
 
     /// Runs each scenario on its seeds, all in parallel.
-    pub(super) fn run<const N: usize>(&self, plans: [(&Scenario, &[u64]); N]) -> Result<[Tried; N], Failed> {
+    pub(super) fn run<const N: usize>(&self, plans: [(&Scenario, &[u64]); N]) -> Result<[TrialResults; N], Failed> {
         self.run_until(plans, &|| false)
     }
 
-    /// Like [`Trials::run`], but starts no run once `is_over` is true.
+    /// Like [`TrialRunner::run`], but starts no run once `is_over` is true.
     pub(super) fn run_until<const N: usize>(
         &self,
         plans: [(&Scenario, &[u64]); N],
         is_over: &(dyn Fn() -> bool + Sync),
-    ) -> Result<[Tried; N], Failed> {
-        let stop = self.crew.stop();
-        let surveys = plans.map(|(plan, _)| Survey::new(plan));
+    ) -> Result<[TrialResults; N], Failed> {
+        let stop = self.crew.stop_flag();
+        let surveys = plans.map(|(plan, _)| ScenarioIndex::new(plan));
         let runs: Vec<(usize, u64)> = (0..N).flat_map(|at| plans[at].1.iter().map(move |seed| (at, *seed))).collect();
         let one = |&(at, seed): &(usize, u64)| {
             // Check for cancellation here, because a short run can end before it checks the flag itself.
@@ -125,14 +125,15 @@ impl<'p, 'c, 'a, 'w> Trials<'p, 'c, 'a, 'w> {
                 return Err(Failed::Stopped);
             }
             if is_over() {
-                return Ok((Tried::default(), 0));
+                return Ok((TrialResults::default(), 0));
             }
             let watch = Watch { stop: Some(stop), ..Watch::default() };
-            let outcome = caught(seed, Vec::new, || sim::run_for(Needs::Findings, plans[at].0, seed, watch))?.outcome;
-            Ok((Tried::of(seed, &outcome, &surveys[at]), outcome.events))
+            let outcome =
+                catch_failure(seed, Vec::new, || sim::run_for(Needs::Findings, plans[at].0, seed, watch))?.outcome;
+            Ok((TrialResults::of(seed, &outcome, &surveys[at]), outcome.events))
         };
-        let mut all = [(); N].map(|()| Tried::default());
-        for ((at, _), ran) in runs.iter().zip(self.crew.side_by_side(&runs, one)) {
+        let mut all = [(); N].map(|()| TrialResults::default());
+        for ((at, _), ran) in runs.iter().zip(self.crew.map_parallel(&runs, one)) {
             let (tried, events) = ran?;
             self.events_per_run.set(self.events_per_run.get().max(events));
             all[*at].add(tried);
@@ -144,7 +145,7 @@ impl<'p, 'c, 'a, 'w> Trials<'p, 'c, 'a, 'w> {
 /// The scenario in which `apps` start slowly, and in which workloads that are only assumed to ignore SIGTERM exit
 /// instead. `None` if that changes nothing.
 pub(super) fn with_slow_start(plan: &Scenario, apps: impl Iterator<Item = AppId>) -> Option<Scenario> {
-    let survey = Survey::new(plan);
+    let survey = ScenarioIndex::new(plan);
     let is_slower = |app: &AppId| survey.app(*app).start_up.max().is_none_or(|most| most < survey.slow_start_up(*app));
     let mut apps = apps.filter(is_slower).peekable();
     let mut exiting = plan.spec.apps.ids().filter(|app| survey.is_assumed_to_ignore_sigterm(*app)).peekable();
@@ -157,7 +158,7 @@ pub(super) fn with_slow_start(plan: &Scenario, apps: impl Iterator<Item = AppId>
 }
 
 /// Maps the error for a cluster that never becomes healthy to `None`, because it only rules out the candidate changes.
-pub(super) fn if_healthy<T>(result: Result<T, Failed>) -> Result<Option<T>, Failed> {
+pub(super) fn none_if_never_healthy<T>(result: Result<T, Failed>) -> Result<Option<T>, Failed> {
     match result {
         Err(Failed::Broken { never_healthy: true, .. }) => Ok(None),
         result => result.map(Some),

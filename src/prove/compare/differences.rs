@@ -4,16 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use super::row::Runs;
+use super::row::VariantRuns;
 use crate::base::CollectMap;
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Sources, Table, Value, ValueKind, parse};
 use crate::scenario::{self, Scenario};
 
 /// The top-level tables that describe the cluster.
-const INFRASTRUCTURE: [&str; 3] = ["cluster", "node_pool", "app"];
+const INFRASTRUCTURE_TABLES: [&str; 3] = ["cluster", "node_pool", "app"];
 /// The keys that mark a table as a probability distribution, which is compared as a single value.
-const DISTRIBUTIONS: [&str; 4] = ["fixed", "uniform", "exponential", "lognormal"];
+const DISTRIBUTION_KEYS: [&str; 4] = ["fixed", "uniform", "exponential", "lognormal"];
 
 /// Why a setting differs between variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -44,7 +44,7 @@ pub struct SettingDifference {
 type Settings = BTreeMap<String, String>;
 
 /// The ignored settings and then the differing defaults, each in the order of their keys.
-pub(super) fn find(variants: &[Runs<'_>]) -> Vec<SettingDifference> {
+pub(super) fn find(variants: &[VariantRuns<'_>]) -> Vec<SettingDifference> {
     let mut ignored: BTreeMap<&str, Vec<Option<String>>> = BTreeMap::new();
     for (index, it) in variants.iter().enumerate() {
         let version = it.skips_upgrade.then_some("cluster.version.to");
@@ -55,15 +55,16 @@ pub(super) fn find(variants: &[Runs<'_>]) -> Vec<SettingDifference> {
     let describe = |key: String, kind, values: &[Option<String>]| {
         let named =
             variants.iter().zip(values).filter_map(|(it, value)| Some((it.variant.name.clone(), value.clone()?)));
-        SettingDifference { key, kind, values: named.collect(), message: message(kind, variants, values) }
+        SettingDifference { key, kind, values: named.collect(), message: describe_difference(kind, variants, values) }
     };
     let ignored = ignored.into_iter().map(|(key, values)| describe(key.to_owned(), DifferenceKind::Ignored, &values));
-    let defaults = defaults(variants).into_iter().map(|(key, values)| describe(key, DifferenceKind::Default, &values));
+    let defaults =
+        differing_defaults(variants).into_iter().map(|(key, values)| describe(key, DifferenceKind::Default, &values));
     ignored.chain(defaults).collect()
 }
 
 /// Each variant's value of every setting whose default differs.
-fn defaults(variants: &[Runs<'_>]) -> BTreeMap<String, Vec<Option<String>>> {
+fn differing_defaults(variants: &[VariantRuns<'_>]) -> BTreeMap<String, Vec<Option<String>>> {
     let plans = || variants.iter().map(|it| &it.variant.plan);
     if plans().map(|plan| plan.strategy.name()).collect::<BTreeSet<_>>().len() < 2 {
         return BTreeMap::new();
@@ -71,8 +72,8 @@ fn defaults(variants: &[Runs<'_>]) -> BTreeMap<String, Vec<Option<String>>> {
     // For each path: its distinct default values, and all its distinct values.
     let mut seen: BTreeMap<String, (BTreeSet<String>, BTreeSet<String>)> = BTreeMap::new();
     for plan in plans() {
-        let given = flattened(&plan.table);
-        for (path, value) in effective(plan) {
+        let given = infrastructure_settings(&plan.table);
+        for (path, value) in effective_settings(plan) {
             // `group = "NAME"` is short for `group.preset = "NAME"`.
             let is_given = given.contains_key(&path) || given.contains_key(path.trim_end_matches(".preset"));
             let (defaults, all) = seen.entry(path).or_default();
@@ -88,7 +89,7 @@ fn defaults(variants: &[Runs<'_>]) -> BTreeMap<String, Vec<Option<String>>> {
     let mut values: BTreeMap<String, Vec<Option<String>>> =
         differing.map(|(path, _)| (path.clone(), vec![])).collect_map();
     for plan in plans() {
-        let mut settings = effective(plan);
+        let mut settings = effective_settings(plan);
         values.iter_mut().for_each(|(path, values)| values.push(settings.remove(path)));
     }
     with_wildcards(values, seen.keys())
@@ -116,10 +117,10 @@ fn with_wildcards<'p>(
 }
 
 /// The infrastructure settings that a scenario is simulated with, including defaults.
-fn effective(plan: &Scenario) -> Settings {
+fn effective_settings(plan: &Scenario) -> Settings {
     let mut sources = Sources::new();
     let id = sources.add("", scenario::resolved(plan));
-    let mut settings = flattened(&parse(&sources, id, &Diagnostics::new()));
+    let mut settings = infrastructure_settings(&parse(&sources, id, &Diagnostics::new()));
     // The resolved scenario omits these settings because they depend on the strategy.
     let plane = &plan.spec.control_plane;
     let mut set = |path: &str, value: String| drop(settings.insert(path.to_owned(), value));
@@ -132,9 +133,9 @@ fn effective(plan: &Scenario) -> Settings {
     settings
 }
 
-fn flattened(root: &Table) -> Settings {
+fn infrastructure_settings(root: &Table) -> Settings {
     let mut settings = Settings::new();
-    for (key, value) in root.entries.iter().filter(|(key, _)| INFRASTRUCTURE.contains(&key.name.as_str())) {
+    for (key, value) in root.entries.iter().filter(|(key, _)| INFRASTRUCTURE_TABLES.contains(&key.name.as_str())) {
         flatten(key.name.clone(), value, &mut settings);
     }
     settings
@@ -142,7 +143,7 @@ fn flattened(root: &Table) -> Settings {
 
 fn flatten(path: String, value: &Value, settings: &mut Settings) {
     if let ValueKind::Table(table) = &value.kind
-        && !table.names().any(|key| DISTRIBUTIONS.contains(&key))
+        && !table.names().any(|key| DISTRIBUTION_KEYS.contains(&key))
     {
         // A node pool's `strategy` is not infrastructure.
         for (key, value) in table.entries.iter().filter(|(key, _)| key.name != "strategy" || path == "app") {
@@ -151,20 +152,20 @@ fn flatten(path: String, value: &Value, settings: &mut Settings) {
     } else if let (ValueKind::Array(pools), "node_pool") = (&value.kind, path.as_str()) {
         for pool in pools {
             let ValueKind::Table(table) = &pool.kind else { continue };
-            flatten(format!("{path}.{}", table.get("name").map(text).unwrap_or_default()), pool, settings);
+            flatten(format!("{path}.{}", table.get("name").map(unquoted).unwrap_or_default()), pool, settings);
         }
     } else {
-        settings.insert(path, text(value));
+        settings.insert(path, unquoted(value));
     }
 }
 
 /// A value as TOML, without quotes around strings.
-fn text(value: &Value) -> String {
+fn unquoted(value: &Value) -> String {
     printed_value(value).replace('"', "")
 }
 
 /// Each distinct value with the strategies that have it, or with the variants if a strategy has several values.
-fn message(kind: DifferenceKind, variants: &[Runs<'_>], values: &[Option<String>]) -> String {
+fn describe_difference(kind: DifferenceKind, variants: &[VariantRuns<'_>], values: &[Option<String>]) -> String {
     let mut by_strategy: BTreeMap<&str, BTreeSet<&Option<String>>> = BTreeMap::new();
     for (it, value) in variants.iter().zip(values) {
         by_strategy.entry(it.variant.plan.strategy.name()).or_default().insert(value);

@@ -11,13 +11,13 @@ use serde::Serialize;
 
 pub use self::differences::{DifferenceKind, SettingDifference};
 pub use self::risk::{RiskOptions, VariantRisk};
-use self::row::Runs;
+use self::row::VariantRuns;
 pub use self::row::{FinalState, Row, Spread};
 use super::alike::Part;
-use super::batch::{Crew, Failed, Work, caught};
+use super::batch::{BatchRunner, Failed, Work, catch_failure};
 use super::drawn::Drawn;
 use super::ranking::{self, Difference, NoWinner, Tie};
-use super::review::{Monitor, Review};
+use super::review::{AssumptionReview, Monitor};
 use super::risk::FailureRate;
 use super::search::ENUMERATED_SEED;
 use crate::base::ColdSort;
@@ -168,39 +168,41 @@ pub fn compare_risks(
     risk: Option<&RiskOptions>,
     work: &mut Work<'_>,
 ) -> Result<Comparison, Failed> {
-    let (review, variants) = &reviewed(variants, work.stop)?;
-    let mut crew = Crew::new(work)?;
+    let (review, variants) = &review_variants(variants, work.stop)?;
+    let mut crew = BatchRunner::new(work)?;
     let all_runs = simulate(variants, &Vec::from_iter(1..=seeds), &mut crew)?;
     let fired: BTreeSet<&str> = all_runs.iter().flatten().flat_map(|run| &run.fired).map(String::as_str).collect();
     let any_upgrades = variants.iter().any(|variant| changes_version(&variant.plan));
     let undescribed = Cell::default();
-    let runs_of = |(index, (variant, runs))| Runs {
+    let runs_of = |(index, (variant, runs))| VariantRuns {
         variant,
         cell: grid.cells.get(index).unwrap_or(&undescribed),
         runs: Vec::as_slice(runs),
         fired_elsewhere: &fired,
         skips_upgrade: any_upgrades && variant.plan.strategy.entry.target == Target::Ignored,
     };
-    let inputs: Vec<Runs<'_>> = variants.iter().zip(&all_runs).enumerate().map(runs_of).collect();
-    let stop = crew.stop();
-    let mut rows: Vec<Row> = crew.side_by_side(&inputs, |runs| runs.row(stop)).into_iter().collect::<Result<_, _>>()?;
+    let inputs: Vec<VariantRuns<'_>> = variants.iter().zip(&all_runs).enumerate().map(runs_of).collect();
+    let stop = crew.stop_flag();
+    let mut rows: Vec<Row> =
+        crew.map_parallel(&inputs, |runs| runs.summarize(stop)).into_iter().collect::<Result<_, _>>()?;
     if let Some(options) = risk {
         for (row, variant) in rows.iter_mut().zip(variants).filter(|(row, _)| row.always_holds()) {
             row.risk = risk::measure(variant, options, crew.work())?;
         }
     }
     let ranking = ranking::rank(&mut rows, confidence, risk.is_some());
-    let (plan, simulated) = match rows.first().and_then(|row| Some((row, inputs.iter().find(|it| it.is_of(row))?))) {
-        Some((row, it)) => (&it.variant.plan, if row.refuted == 0 { Verdict::Holds } else { Verdict::Refuted }),
-        None => (base, Verdict::Undecided),
-    };
+    let (plan, simulated) =
+        match rows.first().and_then(|row| Some((row, inputs.iter().find(|it| it.matches_row(row))?))) {
+            Some((row, it)) => (&it.variant.plan, if row.refuted == 0 { Verdict::Holds } else { Verdict::Refuted }),
+            None => (base, Verdict::Undecided),
+        };
     let mut digest = blake3::Hasher::new();
     for run in rows.iter().flat_map(|row| &row.runs) {
         digest.update(run.digest.as_bytes());
     }
     let monitor = Monitor::new(Some(stop), crew.work().progress);
     Ok(Comparison {
-        caveats: caught(ENUMERATED_SEED, Vec::new, || review.caveats(plan, simulated, monitor))?,
+        caveats: catch_failure(ENUMERATED_SEED, Vec::new, || review.caveats(plan, simulated, monitor))?,
         existing_problems: sim::existing_problems(plan, ENUMERATED_SEED),
         schema: 1,
         scenario: ScenarioId { name: base.name.clone(), hash: base.hash.clone() },
@@ -236,32 +238,33 @@ fn changes_version(plan: &Scenario) -> bool {
 /// # Errors
 /// If a run could not finish.
 pub fn draw_part(variants: &[Variant], seeds: u64, part: Part, work: &mut Work<'_>) -> Result<u64, Failed> {
-    let own: Vec<u64> = (1..=seeds).filter(|seed| part.has_seed(*seed)).collect();
-    let (_, variants) = &reviewed(variants, work.stop)?;
-    let all_runs = simulate(variants, &own, &mut Crew::new(work)?)?;
+    let own: Vec<u64> = (1..=seeds).filter(|seed| part.contains_seed(*seed)).collect();
+    let (_, variants) = &review_variants(variants, work.stop)?;
+    let all_runs = simulate(variants, &own, &mut BatchRunner::new(work)?)?;
     Ok(all_runs.iter().map(|runs| runs.len() as u64).sum())
 }
 
 /// The variants to simulate. If a variant fails only because of assumed infrastructure (node capacity or load
 /// balancer), all variants get more favorable infrastructure, so that they stay comparable.
-fn reviewed(variants: &[Variant], stop: &AtomicBool) -> Result<(Review, Vec<Variant>), Failed> {
+fn review_variants(variants: &[Variant], stop: &AtomicBool) -> Result<(AssumptionReview, Vec<Variant>), Failed> {
     // The order in which the variants were given must not affect the result.
     let mut plans: Vec<&Scenario> = variants.iter().map(|variant| &variant.plan).collect();
     plans.cold_sort_by_key(|&plan| &plan.hash);
-    let mut review = Review::unchanged(ENUMERATED_SEED);
+    let mut review = AssumptionReview::unchanged(ENUMERATED_SEED);
     for plan in plans {
-        review = caught(ENUMERATED_SEED, Vec::new, || Review::new(plan, ENUMERATED_SEED, Some(stop)))?;
+        review = catch_failure(ENUMERATED_SEED, Vec::new, || AssumptionReview::new(plan, ENUMERATED_SEED, Some(stop)))?;
         if review.replaces_infrastructure() {
             break;
         }
     }
-    let basis = |it: &Variant| Variant { name: it.name.clone(), plan: review.basis(&it.plan).into_owned() };
+    let basis =
+        |it: &Variant| Variant { name: it.name.clone(), plan: review.scenario_to_simulate(&it.plan).into_owned() };
     let variants = variants.iter().map(basis).collect();
     Ok((review, variants))
 }
 
 /// One variant and seed to simulate.
-struct Job {
+struct PendingRun {
     variant: usize,
     seed: u64,
     /// The run's name in the journal.
@@ -270,30 +273,32 @@ struct Job {
 }
 
 /// Each variant's runs on these seeds. Reuses the runs that the journal has, and stores new runs there.
-fn simulate(variants: &[Variant], seeds: &[u64], crew: &mut Crew<'_, '_>) -> Result<Vec<Vec<Drawn>>, Failed> {
-    let stop = crew.stop();
+fn simulate(variants: &[Variant], seeds: &[u64], crew: &mut BatchRunner<'_, '_>) -> Result<Vec<Vec<Drawn>>, Failed> {
+    let stop = crew.stop_flag();
     let total = (seeds.len() * variants.len()) as u64;
     let stage = format!("simulating {} variants", variants.len());
     let mut all_runs: Vec<Vec<Drawn>> = vec![Vec::new(); variants.len()];
     for round in seeds.chunks(SEEDS_PER_ROUND) {
-        crew.tell(&stage, all_runs.iter().map(|runs| runs.len() as u64).sum(), total);
+        crew.report_progress(&stage, all_runs.iter().map(|runs| runs.len() as u64).sum(), total);
         let job = |(variant, seed): (usize, u64)| {
             let name = format!("{}/{seed}", variant + 1);
-            Job { variant, seed, known: crew.known_run(&name), name }
+            PendingRun { variant, seed, known: crew.stored_run(&name), name }
         };
         let due = (0..variants.len()).flat_map(|variant| round.iter().map(move |seed| (variant, *seed)));
-        let jobs: Vec<Job> = due.map(job).collect();
-        let runs = crew.side_by_side(&jobs, |job| match &job.known {
+        let jobs: Vec<PendingRun> = due.map(job).collect();
+        let runs = crew.map_parallel(&jobs, |job| match &job.known {
             Some(run) => Ok(run.clone()),
             None => {
                 let watch = Watch { stop: Some(stop), ..Watch::default() };
-                caught(job.seed, Vec::new, || sim::run_for(Needs::Totals, &variants[job.variant].plan, job.seed, watch))
-                    .map(|run| Drawn::of(&run.outcome))
+                catch_failure(job.seed, Vec::new, || {
+                    sim::run_for(Needs::Totals, &variants[job.variant].plan, job.seed, watch)
+                })
+                .map(|run| Drawn::of(&run.outcome))
             }
         });
         for (job, run) in jobs.iter().zip(runs) {
             let run = run?;
-            crew.keep_run(&job.name, &run)?;
+            crew.store_run(&job.name, &run)?;
             all_runs[job.variant].push(run);
         }
     }

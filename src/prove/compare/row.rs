@@ -7,8 +7,8 @@ use serde::Serialize;
 
 use super::{Variant, VariantRisk};
 use crate::base::{ColdSort, CollectMap, Ratio};
-use crate::prove::batch::{Failed, caught};
-use crate::prove::drawn::{Drawn, Ending, seconds};
+use crate::prove::batch::{Failed, catch_failure};
+use crate::prove::drawn::{Drawn, Ending, to_seconds};
 use crate::prove::explain;
 use crate::prove::sweep::Sweep;
 use crate::scenario;
@@ -21,7 +21,7 @@ const P5: Ratio = Ratio::from_ppm(50_000);
 const MEDIAN: Ratio = Ratio::from_ppm(500_000);
 const P95: Ratio = Ratio::from_ppm(950_000);
 /// The number of upgrade phases that a row's explanation names.
-const PHASES_NAMED: usize = 3;
+const MAX_LISTED_PHASES: usize = 3;
 
 /// The distribution of a figure over seeds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
@@ -139,7 +139,7 @@ pub struct FinalState {
 
 impl Row {
     /// The number of seeds on which the variant actually upgraded the cluster.
-    pub(crate) const fn upgraded(&self) -> u64 {
+    pub(crate) const fn upgraded_seeds(&self) -> u64 {
         if self.skips_upgrade { 0 } else { self.completed }
     }
 
@@ -155,7 +155,7 @@ impl Row {
 }
 
 /// One variant with its runs.
-pub(super) struct Runs<'a> {
+pub(super) struct VariantRuns<'a> {
     pub(super) variant: &'a Variant,
     pub(super) cell: &'a Cell,
     pub(super) runs: &'a [Drawn],
@@ -164,19 +164,19 @@ pub(super) struct Runs<'a> {
     pub(super) skips_upgrade: bool,
 }
 
-impl Runs<'_> {
-    pub(super) fn is_of(&self, row: &Row) -> bool {
+impl VariantRuns<'_> {
+    pub(super) fn matches_row(&self, row: &Row) -> bool {
         self.variant.name == row.name && self.variant.plan.hash == row.hash
     }
 
     /// Summarises the variant's runs. Simulates up to two seeds again to get details for the report.
-    pub(super) fn row(&self, stop: &AtomicBool) -> Result<Row, Failed> {
+    pub(super) fn summarize(&self, stop: &AtomicBool) -> Result<Row, Failed> {
         let (Variant { name, plan }, runs) = (self.variant, self.runs);
         let is_managed = plan.spec.control_plane.managed;
         let mean = |sum: f64| sum / runs.len().max(1) as f64;
         let count = |keep: fn(&Drawn) -> bool| runs.iter().filter(|run| keep(run)).count() as u64;
         let pods: u64 = plan.spec.apps.iter().map(|app| u64::from(app.replicas)).sum();
-        let by_cause = sums(runs.iter().flat_map(|run| &run.causes).map(|(cause, lost)| (cause.clone(), *lost)));
+        let by_cause = sum_by_key(runs.iter().flat_map(|run| &run.causes).map(|(cause, lost)| (cause.clone(), *lost)));
         let no_return = quantiles::of_integers(&sorted(runs.iter().filter_map(|run| run.no_return)), MEDIAN);
         let mut sweep = Sweep::default();
         runs.iter().for_each(|run| sweep.add(run.point));
@@ -189,29 +189,29 @@ impl Runs<'_> {
             warnings: self.cell.warnings.clone(),
             holds: count(|run| run.holds),
             refuted: count(|run| run.refuted),
-            violations: sums(runs.iter().flat_map(|run| &run.violated).map(|name| (name.clone(), 1))),
+            violations: sum_by_key(runs.iter().flat_map(|run| &run.violated).map(|name| (name.clone(), 1))),
             completed: count(Drawn::is_completed),
-            endings: sums(runs.iter().map(|run| (run.ending, 1))),
+            endings: sum_by_key(runs.iter().map(|run| (run.ending, 1))),
             skips_upgrade: self.skips_upgrade,
             faults_fired: runs.iter().map(|run| run.fired.len() as u64).sum(),
             faults_missed: self.faults_missed(),
-            lost: spread(runs.iter().map(|run| run.lost), |lost| lost as f64),
-            exposed_s: spread(runs.iter().map(|run| run.exposed), seconds),
-            seconds: spread(runs.iter().filter_map(|run| run.duration), seconds),
+            lost: percentiles(runs.iter().map(|run| run.lost), |lost| lost as f64),
+            exposed_s: percentiles(runs.iter().map(|run| run.exposed), to_seconds),
+            seconds: percentiles(runs.iter().filter_map(|run| run.duration), to_seconds),
             maintenance_windows: self.maintenance_windows(),
             quorum_margin: runs.iter().map(|run| run.margin).min().flatten(),
-            api_gap_s: runs.iter().map(|run| run.api_gap).max().map(seconds).filter(|_| !is_managed),
+            api_gap_s: runs.iter().map(|run| run.api_gap).max().map(to_seconds).filter(|_| !is_managed),
             moves_per_pod: mean(runs.iter().map(|run| run.moves).sum::<u64>() as f64) / pods.max(1) as f64,
             min_ready: self.min_ready(),
             peak_extra_nodes: runs.iter().map(|run| run.peak_extra_nodes).max().unwrap_or_default(),
             extra_node_hours: mean(runs.iter().map(Drawn::extra_node_hours).sum()),
             extra_cost: runs.iter().map(Drawn::extra_cost).sum::<Option<f64>>().map(mean),
-            no_return_s: no_return.map(seconds).filter(|_| !is_managed),
+            no_return_s: no_return.map(to_seconds).filter(|_| !is_managed),
             risk: None,
             final_state: self.final_state(stop)?,
             sweep,
             front: false,
-            mechanism: self.mechanism(&by_cause, stop)?,
+            mechanism: self.explanation(&by_cause, stop)?,
             by_cause,
             document: scenario::document(plan),
             levels: self.cell.levels.clone(),
@@ -227,7 +227,7 @@ impl Runs<'_> {
             let late = run.late.iter().filter(|fault| self.fired_elsewhere.contains(fault.as_str()));
             missed.extend(run.unfired.iter().chain(late).cloned().collect::<BTreeSet<String>>());
         }
-        sums(missed.into_iter().map(|fault| (fault, 1)))
+        sum_by_key(missed.into_iter().map(|fault| (fault, 1)))
     }
 
     fn maintenance_windows(&self) -> Option<u64> {
@@ -253,18 +253,18 @@ impl Runs<'_> {
         replicas.into_iter().enumerate().filter_map(share).min_by(|one, other| one.1.total_cmp(&other.1))
     }
 
-    fn first_seed(&self, keep: fn(&Drawn) -> bool) -> Option<u64> {
+    fn first_seed_where(&self, keep: fn(&Drawn) -> bool) -> Option<u64> {
         self.runs.iter().position(keep).map(|index| index as u64 + 1)
     }
 
-    fn repeat(&self, seed: u64, trace: bool, stop: &AtomicBool) -> Result<Finished, Failed> {
+    fn rerun(&self, seed: u64, trace: bool, stop: &AtomicBool) -> Result<Finished, Failed> {
         let watch = Watch { trace, stop: Some(stop), ..Watch::default() };
-        caught(seed, Vec::new, || sim::run(&self.variant.plan, seed, watch))
+        catch_failure(seed, Vec::new, || sim::run(&self.variant.plan, seed, watch))
     }
 
     fn final_state(&self, stop: &AtomicBool) -> Result<Option<FinalState>, Failed> {
-        let Some(seed) = self.first_seed(|run| !run.is_completed()) else { return Ok(None) };
-        let outcome = self.repeat(seed, false, stop)?.outcome;
+        let Some(seed) = self.first_seed_where(|run| !run.is_completed()) else { return Ok(None) };
+        let outcome = self.rerun(seed, false, stop)?.outcome;
         let pools = self.variant.plan.spec.pools.iter();
         let untouched: BTreeSet<&String> = pools.filter(|pool| !pool.upgrade).map(|pool| &pool.name).collect();
         let is_upgraded = |count: &NodeCount| count.pool.as_ref().is_none_or(|pool| !untouched.contains(pool));
@@ -279,13 +279,13 @@ impl Runs<'_> {
         }))
     }
 
-    fn mechanism(&self, by_cause: &BTreeMap<String, u64>, stop: &AtomicBool) -> Result<Vec<String>, Failed> {
-        let refuted = self.first_seed(|run| run.refuted);
-        let finished = self.repeat(refuted.unwrap_or(1), refuted.is_some(), stop)?;
+    fn explanation(&self, by_cause: &BTreeMap<String, u64>, stop: &AtomicBool) -> Result<Vec<String>, Failed> {
+        let refuted = self.first_seed_where(|run| run.refuted);
+        let finished = self.rerun(refuted.unwrap_or(1), refuted.is_some(), stop)?;
         let mut lines = Vec::new();
         if !by_cause.is_empty() {
             let causes = by_cause.iter().map(|(cause, lost)| (cause.as_str(), *lost as f64)).collect();
-            lines.push(format!("lost requests by cause: {}", shares(causes, by_cause.len())));
+            lines.push(format!("lost requests by cause: {}", format_shares(causes, by_cause.len())));
         }
         match refuted.zip(finished.outcome.reasons.first()) {
             Some((seed, reason)) => {
@@ -300,7 +300,7 @@ impl Runs<'_> {
     }
 }
 
-fn sums<K: Ord>(items: impl Iterator<Item = (K, u64)>) -> BTreeMap<K, u64> {
+fn sum_by_key<K: Ord>(items: impl Iterator<Item = (K, u64)>) -> BTreeMap<K, u64> {
     let mut sums = BTreeMap::new();
     items.for_each(|(key, count)| *sums.entry(key).or_default() += count);
     sums
@@ -313,14 +313,14 @@ fn sorted(values: impl Iterator<Item = u64>) -> Vec<u64> {
 }
 
 /// The median and the 5th and 95th percentiles. All are infinite if there are no values.
-fn spread(values: impl Iterator<Item = u64>, convert: fn(u64) -> f64) -> Spread {
+fn percentiles(values: impl Iterator<Item = u64>, convert: fn(u64) -> f64) -> Spread {
     let ascending = sorted(values);
     let at = |share| quantiles::of_integers(&ascending, share).map_or(f64::INFINITY, convert);
     Spread { median: at(MEDIAN), low: at(P5), high: at(P95) }
 }
 
 /// The `most` largest parts, each with its percentage of the total.
-fn shares(mut parts: Vec<(&str, f64)>, most: usize) -> String {
+fn format_shares(mut parts: Vec<(&str, f64)>, most: usize) -> String {
     let total = parts.iter().map(|(_, part)| part).sum::<f64>().max(f64::MIN_POSITIVE);
     parts.cold_sort_by(|one, other| other.1.total_cmp(&one.1));
     let shares = parts.iter().take(most).map(|(name, part)| format!("{name} {:.0}%", part / total * 100.0));
@@ -332,5 +332,6 @@ fn longest_phases(outcome: &Outcome) -> Option<String> {
     for step in &outcome.upgrade.steps {
         *phases.entry(&step.phase).or_default() += step.end_s.unwrap_or(step.start_s) - step.start_s;
     }
-    (!phases.is_empty()).then(|| format!("longest upgrade phases: {}", shares(Vec::from_iter(phases), PHASES_NAMED)))
+    (!phases.is_empty())
+        .then(|| format!("longest upgrade phases: {}", format_shares(Vec::from_iter(phases), MAX_LISTED_PHASES)))
 }

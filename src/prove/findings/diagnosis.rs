@@ -1,9 +1,9 @@
 //! Works out, from the evidence of one run, which workloads have a problem and why.
 
 use crate::base::{ColdSort, Span};
-use crate::observe::harm::Symptom;
+use crate::observe::harm::FailureSymptom;
 use crate::observe::laws;
-use crate::prove::remedies::{Cause, Survey};
+use crate::prove::remedies::{Cause, ScenarioIndex};
 use crate::scenario::Severity;
 use crate::sim::Outcome;
 use crate::sim::evidence::WorkloadEvidence;
@@ -14,23 +14,23 @@ use crate::world::messages::fact::Fact;
 use crate::world::spec::{Keeper, OnSigterm, RolloutKind, Spread};
 
 /// The name of the invariant that no deletion violates a PodDisruptionBudget.
-pub(super) const BUDGET: &str = "budget";
+pub(super) const PDB_INVARIANT: &str = "budget";
 /// The name of the invariant that components comply with the version skew policy.
 const VERSION_SKEW: &str = "version-skew";
 
 /// The workload, or the cluster-wide invariant, that a problem concerns.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Subject {
+pub(crate) enum ProblemSubject {
     Workload(AppId),
     /// The cluster as a whole, with the name of the violated invariant.
     Cluster(String),
 }
 
-impl Subject {
+impl ProblemSubject {
     pub(crate) const fn workload(&self) -> Option<AppId> {
         match self {
-            Subject::Workload(app) => Some(*app),
-            Subject::Cluster(_) => None,
+            ProblemSubject::Workload(app) => Some(*app),
+            ProblemSubject::Cluster(_) => None,
         }
     }
 }
@@ -38,7 +38,7 @@ impl Subject {
 /// A diagnosed problem, from which a finding is written.
 #[derive(Clone, Debug)]
 pub(crate) struct Problem {
-    pub(crate) subject: Subject,
+    pub(crate) subject: ProblemSubject,
     pub(crate) severity: Severity,
     /// The causes, main cause first. Never empty.
     pub(crate) causes: Vec<Cause>,
@@ -51,7 +51,7 @@ pub(crate) struct Problem {
 
 impl Problem {
     fn of(app: AppId, severity: Severity, causes: Vec<Cause>, evidence: &WorkloadEvidence) -> Problem {
-        let (subject, evidence) = (Subject::Workload(app), evidence.clone());
+        let (subject, evidence) = (ProblemSubject::Workload(app), evidence.clone());
         Problem { subject, severity, causes, accepted: false, evidence, reason: None }
     }
 
@@ -62,19 +62,19 @@ impl Problem {
 }
 
 /// The problems of a run: at least one if it is refuted, and otherwise only problems that the scenario accepts.
-pub(crate) fn diagnose(survey: &Survey<'_>, outcome: &Outcome) -> Vec<Problem> {
+pub(crate) fn diagnose(survey: &ScenarioIndex<'_>, outcome: &Outcome) -> Vec<Problem> {
     let violates = |law: &str| outcome.reasons.iter().any(|reason| reason.law == law);
     let is_stopped = violates(laws::COMPLETION)
-        || outcome.upgrade.result == UpgradeResult::Horizon && violates(LIMIT) && violates(BUDGET);
+        || outcome.upgrade.result == UpgradeResult::Horizon && violates(LIMIT) && violates(PDB_INVARIANT);
     let pdbs_block = outcome.upgrade.is_blocked_by_pdb()
         || outcome.workloads.values().any(|evidence| evidence.at_stop.is_held_by_pdb);
     let mut problems = Vec::new();
     let mut explained: Vec<&str> = Vec::new();
     for (&app, evidence) in &outcome.workloads {
-        let blocker = is_stopped.then(|| blocker(survey, outcome, app, pdbs_block)).flatten();
-        let is_bypassed = evidence.pdb_violation.is_some() && violates(BUDGET);
+        let blocker = is_stopped.then(|| blocking_cause(survey, outcome, app, pdbs_block)).flatten();
+        let is_bypassed = evidence.pdb_violation.is_some() && violates(PDB_INVARIANT);
         let overridden = is_bypassed.then(|| permanent_pdb_block(survey, app)).flatten();
-        explained.extend(blocker.map(|_| laws::COMPLETION).into_iter().chain(is_bypassed.then_some(BUDGET)));
+        explained.extend(blocker.map(|_| laws::COMPLETION).into_iter().chain(is_bypassed.then_some(PDB_INVARIANT)));
         let traffic = traffic_problem(survey, app, evidence, &violates);
         if traffic.as_ref().is_some_and(|problem| !problem.accepted) {
             explained.extend([laws::NO_LOSS, laws::NO_EXPOSURE, laws::AVAILABILITY]);
@@ -107,7 +107,7 @@ fn cluster_problem(reason: &Reason) -> Problem {
         _ => (Severity::Violation, Cause::OtherInvariant),
     };
     Problem {
-        subject: Subject::Cluster(reason.law.clone()),
+        subject: ProblemSubject::Cluster(reason.law.clone()),
         severity,
         causes: vec![cause],
         accepted: false,
@@ -117,7 +117,7 @@ fn cluster_problem(reason: &Reason) -> Problem {
 }
 
 /// How a workload blocks an upgrade that has stopped, or would block it once the drains reach its nodes.
-fn blocker(survey: &Survey<'_>, outcome: &Outcome, app: AppId, pdbs_block: bool) -> Option<Cause> {
+fn blocking_cause(survey: &ScenarioIndex<'_>, outcome: &Outcome, app: AppId, pdbs_block: bool) -> Option<Cause> {
     let (spec, at_stop) = (survey.app(app), &outcome.workloads.get(&app)?.at_stop);
     if at_stop.rejects_writes {
         return Some(Cause::WebhookDown);
@@ -125,10 +125,9 @@ fn blocker(survey: &Survey<'_>, outcome: &Outcome, app: AppId, pdbs_block: bool)
     if spec.is_daemon() || !(at_stop.awaits_drain || at_stop.is_held_by_pdb) {
         return None;
     }
-    let pods = survey.plan.layout.app(app);
+    let pods = survey.plan.layout.workload(app);
     let drain = typed_drain(&survey.plan.strategy.values).filter(|_| outcome.upgrade.result == UpgradeResult::Failed);
-    let peers =
-        || survey.budgets(app).iter().flat_map(|budget| &budget.apps).filter_map(|app| outcome.workloads.get(app));
+    let peers = || survey.pdbs(app).iter().flat_map(|budget| &budget.apps).filter_map(|app| outcome.workloads.get(app));
     let waiting = || match () {
         () if peers().any(|peer| peer.pending.is_some()) && spec.spread == Spread::Together => Cause::SameNode,
         () if peers().any(|peer| peer.pending.is_some()) => Cause::PdbAwaitsPending,
@@ -149,8 +148,8 @@ fn blocker(survey: &Survey<'_>, outcome: &Outcome, app: AppId, pdbs_block: bool)
 }
 
 /// How PodDisruptionBudgets block every eviction of a workload's pods, however healthy they are.
-fn permanent_pdb_block(survey: &Survey<'_>, app: AppId) -> Option<Cause> {
-    match *survey.budgets(app) {
+fn permanent_pdb_block(survey: &ScenarioIndex<'_>, app: AppId) -> Option<Cause> {
+    match *survey.pdbs(app) {
         [] => None,
         [budget] => (survey.plan.spec.evictions_allowed(budget) == 0).then_some(Cause::PdbAllowsNone),
         [_, _, ..] => Some(Cause::PdbOverlap),
@@ -159,7 +158,7 @@ fn permanent_pdb_block(survey: &Survey<'_>, app: AppId) -> Option<Cause> {
 
 /// The workload's outage or dropped requests, if they count against the objective or are accepted.
 fn traffic_problem(
-    survey: &Survey<'_>,
+    survey: &ScenarioIndex<'_>,
     app: AppId,
     evidence: &WorkloadEvidence,
     violates: &dyn Fn(&str) -> bool,
@@ -170,10 +169,10 @@ fn traffic_problem(
         || evidence.at_risk > Span::ZERO && violates(laws::NO_EXPOSURE)
         || evidence.unavailable.is_some() && violates(laws::AVAILABILITY);
     let mut causes: Vec<Cause> =
-        evidence.unavailable.map(|_| unavailability(survey, app, evidence)).into_iter().collect();
-    let mut symptoms: Vec<Symptom> = evidence.symptoms.iter().map(|(symptom, _)| *symptom).collect();
+        evidence.unavailable.map(|_| unavailability_cause(survey, app, evidence)).into_iter().collect();
+    let mut symptoms: Vec<FailureSymptom> = evidence.symptoms.iter().map(|(symptom, _)| *symptom).collect();
     // Put missing endpoints first, because the other symptoms of an outage usually cover only its first seconds.
-    symptoms.cold_sort_by_key(|symptom| !matches!(symptom, Symptom::NoEndpoints | Symptom::NoTargets));
+    symptoms.cold_sort_by_key(|symptom| !matches!(symptom, FailureSymptom::NoEndpoints | FailureSymptom::NoTargets));
     for cause in symptoms.into_iter().map(|symptom| cause_of(survey, app, evidence, symptom)) {
         if !causes.contains(&cause) {
             causes.push(cause);
@@ -183,7 +182,7 @@ fn traffic_problem(
 }
 
 /// Why a workload is still unavailable after the upgrade.
-fn unavailability(survey: &Survey<'_>, app: AppId, evidence: &WorkloadEvidence) -> Cause {
+fn unavailability_cause(survey: &ScenarioIndex<'_>, app: AppId, evidence: &WorkloadEvidence) -> Cause {
     let spec = survey.app(app);
     match evidence.pending {
         _ if spec.keeper == Keeper::Nobody => Cause::NotRecreated,
@@ -193,33 +192,35 @@ fn unavailability(survey: &Survey<'_>, app: AppId, evidence: &WorkloadEvidence) 
     }
 }
 
-fn cause_of(survey: &Survey<'_>, app: AppId, evidence: &WorkloadEvidence, symptom: Symptom) -> Cause {
+fn cause_of(survey: &ScenarioIndex<'_>, app: AppId, evidence: &WorkloadEvidence, symptom: FailureSymptom) -> Cause {
     let spec = survey.app(app);
     let fills_grace = !spec.pre_stop.is_zero() && spec.pre_stop >= spec.grace;
     match symptom {
-        Symptom::NoEndpoints => no_endpoints(survey, app, evidence),
-        Symptom::NoTargets if evidence.downtime.is_some() => no_endpoints(survey, app, evidence),
-        Symptom::NoTargets => Cause::NoTargets,
-        Symptom::Failed | Symptom::Stopped | Symptom::Cut | Symptom::InTransit if spec.is_daemon() => {
+        FailureSymptom::NoEndpoints => no_endpoints_cause(survey, app, evidence),
+        FailureSymptom::NoTargets if evidence.downtime.is_some() => no_endpoints_cause(survey, app, evidence),
+        FailureSymptom::NoTargets => Cause::NoTargets,
+        FailureSymptom::Failed | FailureSymptom::Stopped | FailureSymptom::Cut | FailureSymptom::InTransit
+            if spec.is_daemon() =>
+        {
             Cause::DaemonSetPod
         }
-        Symptom::Failed => Cause::NotEvicted,
-        Symptom::Stopped | Symptom::Cut if spec.sidecar_goes_first => Cause::SidecarFirst,
-        Symptom::Stopped | Symptom::Cut if fills_grace => Cause::HookFillsGrace,
-        Symptom::Cut if spec.on_sigterm == OnSigterm::Ignore => Cause::IgnoresSigterm,
-        Symptom::Stopped | Symptom::Cut if spec.pre_stop.is_zero() => Cause::NoPreStop,
-        Symptom::Stopped => Cause::ShortPreStop,
-        Symptom::Cut => Cause::CutConnections,
-        Symptom::Starting if spec.readiness.is_none() => Cause::NoReadiness,
-        Symptom::Starting => Cause::EarlyReadiness,
-        Symptom::InTransit => Cause::NodeInPath,
-        Symptom::Overload => Cause::Overload,
-        Symptom::Dns => Cause::Dns,
-        Symptom::ServerError => Cause::BadVersion,
+        FailureSymptom::Failed => Cause::NotEvicted,
+        FailureSymptom::Stopped | FailureSymptom::Cut if spec.sidecar_goes_first => Cause::SidecarFirst,
+        FailureSymptom::Stopped | FailureSymptom::Cut if fills_grace => Cause::HookFillsGrace,
+        FailureSymptom::Cut if spec.on_sigterm == OnSigterm::Ignore => Cause::IgnoresSigterm,
+        FailureSymptom::Stopped | FailureSymptom::Cut if spec.pre_stop.is_zero() => Cause::NoPreStop,
+        FailureSymptom::Stopped => Cause::ShortPreStop,
+        FailureSymptom::Cut => Cause::CutConnections,
+        FailureSymptom::Starting if spec.readiness.is_none() => Cause::NoReadiness,
+        FailureSymptom::Starting => Cause::EarlyReadiness,
+        FailureSymptom::InTransit => Cause::NodeInPath,
+        FailureSymptom::Overload => Cause::Overload,
+        FailureSymptom::Dns => Cause::Dns,
+        FailureSymptom::ServerError => Cause::BadVersion,
     }
 }
 
-fn no_endpoints(survey: &Survey<'_>, app: AppId, evidence: &WorkloadEvidence) -> Cause {
+fn no_endpoints_cause(survey: &ScenarioIndex<'_>, app: AppId, evidence: &WorkloadEvidence) -> Cause {
     let spec = survey.app(app);
     let was_deleted =
         evidence.downtime.as_ref().is_some_and(|down| matches!(down.began.fact, Fact::PodDeleting { .. }));
@@ -230,7 +231,7 @@ fn no_endpoints(survey: &Survey<'_>, app: AppId, evidence: &WorkloadEvidence) ->
         () if spec.rollout.kind == RolloutKind::Recreate && spec.restart_at.is_some() => Cause::Recreate,
         () if evidence.pdb_violation.is_some() => Cause::PdbBypassed,
         () if spec.spread == Spread::Together => Cause::SameNode,
-        () if !survey.keeps_a_pod(app) && was_deleted => Cause::NoPdb,
+        () if !survey.pdb_protects_a_pod(app) && was_deleted => Cause::NoPdb,
         () => Cause::NotEvicted,
     }
 }

@@ -9,10 +9,10 @@ mod wording;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-pub(super) use diagnosis::{Problem, Subject, diagnose};
-pub(super) use wording::finding;
+pub(super) use diagnosis::{Problem, ProblemSubject, diagnose};
+pub(super) use wording::describe_problem;
 
-use super::remedies::{Cause, Survey};
+use super::remedies::{Cause, ScenarioIndex};
 use crate::base::ColdSort;
 use crate::scenario::{Scenario, Severity};
 use crate::sim::evidence::WorkloadEvidence;
@@ -27,21 +27,21 @@ const UNBLOCKED_RUNS_MAX: usize = 4;
 
 /// Adds the findings and the safe workloads to a finished run of `simulated`. `given` is the scenario as it was read,
 /// which knows where its workloads are defined.
-pub(super) fn add(
+pub(super) fn add_findings(
     finished: &mut Finished,
     simulated: &Scenario,
     given: &Scenario,
     watch: Watch<'_>,
 ) -> Result<(), InternalError> {
-    let survey = Survey::new(simulated);
-    let mut report = Report { survey: &survey, given, findings: Vec::new(), subjects: BTreeSet::new() };
+    let survey = ScenarioIndex::new(simulated);
+    let mut report = FindingCollector { survey: &survey, given, findings: Vec::new(), subjects: BTreeSet::new() };
     let mut problems = diagnose(&survey, &finished.outcome);
     problems.extend(accepted_blockers(simulated));
-    let mut blockers: BTreeSet<AppId> = open_blockers(&problems).collect();
+    let mut blockers: BTreeSet<AppId> = unaccepted_blockers(&problems).collect();
     report.extend(&problems, finished, false);
-    let mut safe = report.safe(finished);
+    let mut safe = report.safe_workloads(finished);
     for _ in 0..UNBLOCKED_RUNS_MAX {
-        if safe.is_some() || open_blockers(&problems).next().is_none() {
+        if safe.is_some() || unaccepted_blockers(&problems).next().is_none() {
             break;
         }
         let unblocked = simulated.unblocked(&blockers);
@@ -51,31 +51,31 @@ pub(super) fn add(
             // The user did not write this scenario, so its failure must not discard the user's result.
             Err(InternalError::NeverHealthy(_) | InternalError::Broken { .. }) => break,
         };
-        problems = diagnose(&Survey::new(&unblocked), &again.outcome);
+        problems = diagnose(&ScenarioIndex::new(&unblocked), &again.outcome);
         problems.retain(|problem| !report.subjects.contains(&problem.subject));
-        blockers.extend(open_blockers(&problems));
+        blockers.extend(unaccepted_blockers(&problems));
         report.extend(&problems, &again, true);
-        safe = report.safe(&again);
+        safe = report.safe_workloads(&again);
     }
     finished.outcome.safe_workloads = safe.into_iter().flatten().map(|app| simulated.object(app).clone()).collect();
     finished.outcome.findings = report.findings;
-    finished.outcome.findings.cold_sort_by_key(rank);
+    finished.outcome.findings.cold_sort_by_key(sort_key);
     Ok(())
 }
 
 /// The sort key that puts the worst finding first and the accepted findings last.
-pub(super) fn rank(finding: &Finding) -> impl Ord + use<> {
+pub(super) fn sort_key(finding: &Finding) -> impl Ord + use<> {
     (finding.accepted, finding.severity, finding.workload.is_some(), Reverse(finding.seconds.to_bits()))
 }
 
-fn open_blockers(problems: &[Problem]) -> impl Iterator<Item = AppId> {
+fn unaccepted_blockers(problems: &[Problem]) -> impl Iterator<Item = AppId> {
     problems.iter().filter(|problem| !problem.accepted).filter_map(Problem::blocking_workload)
 }
 
 /// The problems for accepted drain blockers. These are removed when the scenario is read, so no run shows them.
 fn accepted_blockers(plan: &Scenario) -> impl Iterator<Item = Problem> {
     plan.accepted_findings().filter(|(_, severity)| *severity == Severity::Blocks).map(|(app, severity)| Problem {
-        subject: Subject::Workload(app),
+        subject: ProblemSubject::Workload(app),
         severity,
         causes: vec![Cause::ManualEviction],
         accepted: true,
@@ -85,17 +85,17 @@ fn accepted_blockers(plan: &Scenario) -> impl Iterator<Item = Problem> {
 }
 
 /// Collects the findings of a run and of the additional runs in which its drain blockers are removed.
-struct Report<'a> {
-    survey: &'a Survey<'a>,
+struct FindingCollector<'a> {
+    survey: &'a ScenarioIndex<'a>,
     given: &'a Scenario,
     findings: Vec<Finding>,
-    subjects: BTreeSet<Subject>,
+    subjects: BTreeSet<ProblemSubject>,
 }
 
-impl Report<'_> {
+impl FindingCollector<'_> {
     fn extend(&mut self, problems: &[Problem], run: &Finished, after_unblocking: bool) {
         for problem in problems {
-            let found = finding(self.survey, problem, run.trace.as_ref());
+            let found = describe_problem(self.survey, problem, run.trace.as_ref());
             let location = problem.subject.workload().and_then(|app| self.given.location(app));
             let at_s = found.at_s.filter(|_| !after_unblocking);
             self.findings.push(Finding { location, at_s, after_unblocking, ..found });
@@ -104,9 +104,9 @@ impl Report<'_> {
     }
 
     /// The workloads with clients that a run did not harm; `None` if its upgrade did not complete.
-    fn safe(&self, run: &Finished) -> Option<Vec<AppId>> {
+    fn safe_workloads(&self, run: &Finished) -> Option<Vec<AppId>> {
         let is_harmed = |app: &AppId| {
-            self.subjects.contains(&Subject::Workload(*app))
+            self.subjects.contains(&ProblemSubject::Workload(*app))
                 || run.outcome.workloads.get(app).is_some_and(|evidence| evidence.traffic_severity().is_some())
         };
         let apps = self.survey.plan.spec.apps.ids().filter(|app| self.survey.has_clients(*app) && !is_harmed(app));

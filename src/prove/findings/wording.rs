@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use super::diagnosis::BUDGET;
-use super::{Problem, Subject};
+use super::diagnosis::PDB_INVARIANT;
+use super::{Problem, ProblemSubject};
 use crate::base::Span;
 use crate::base::words::{counted, length, listed};
-use crate::observe::harm::{Downtime, Stage, Symptom};
+use crate::observe::harm::{Downtime, FailureSymptom, StartupStage};
 use crate::observe::trace::Trace;
 use crate::observe::{Heard, laws, tell};
-use crate::prove::remedies::{Cause, Survey};
+use crate::prove::remedies::{Cause, ScenarioIndex};
 use crate::scenario::{ObjectName, Severity};
 use crate::sim::findings::Finding;
 use crate::world::ids::AppId;
@@ -17,25 +17,25 @@ use crate::world::spec::{BudgetRule, Place};
 
 /// How long the attach-detach controller waits for a volume to be unmounted before it detaches it anyway.
 /// Source: kubernetes `pkg/controller/volume/attachdetach`, `ReconcilerMaxWaitForUnmountDuration`.
-const FORCED_DETACH: Span = Span::mins(6);
+const FORCED_DETACH_TIMEOUT: Span = Span::mins(6);
 
 /// Describes a problem. The finding has no location, and has a chain of events only if there is a `trace`.
-pub(crate) fn finding(survey: &Survey<'_>, problem: &Problem, trace: Option<&Trace>) -> Finding {
+pub(crate) fn describe_problem(survey: &ScenarioIndex<'_>, problem: &Problem, trace: Option<&Trace>) -> Finding {
     let (plan, evidence, app) = (survey.plan, &problem.evidence, problem.subject.workload());
     let (object, subject) = match &problem.subject {
-        Subject::Workload(app) => (plan.object(*app).clone(), plan.object(*app).qualified()),
-        Subject::Cluster(law) => {
+        ProblemSubject::Workload(app) => (plan.object(*app).clone(), plan.object(*app).qualified()),
+        ProblemSubject::Cluster(law) => {
             (ObjectName { kind: "Cluster".to_owned(), namespace: None, name: plan.name.clone() }, law.clone())
         }
     };
     let cause = problem.causes.first().copied().unwrap_or(Cause::OtherInvariant);
-    let (began, reason) = (beginning(problem), problem.reason.as_ref());
+    let (began, reason) = (first_event(problem), problem.reason.as_ref());
     let is_about_traffic = matches!(problem.severity, Severity::Outage | Severity::Errors);
     let seconds = downtime(problem).map_or(evidence.at_risk, |down| down.length);
     Finding {
         id: format!("{}:{subject}", problem.severity.name()),
         severity: problem.severity,
-        invariant: invariant(problem).to_owned(),
+        invariant: violated_invariant(problem).to_owned(),
         object,
         workload: app.map(|app| survey.app(app).name.clone()),
         location: None,
@@ -47,12 +47,12 @@ pub(crate) fn finding(survey: &Survey<'_>, problem: &Problem, trace: Option<&Tra
         explanation: cause.description().explanation,
         details: app.and_then(|app| details(survey, app, problem)),
         fix: survey.remedy(app, &problem.causes).summary(),
-        affects: app.map(|app| affected(survey, app, problem)).unwrap_or_default(),
+        affects: app.map(|app| affected_workloads(survey, app, problem)).unwrap_or_default(),
         seconds: if is_about_traffic { seconds.as_secs_f64() } else { 0.0 },
         lost: evidence.lost,
         at_s: began.map(|began| began.at.secs_f64()).or(reason.map(|reason| reason.at_s)),
         chain: match (trace.zip(began), reason) {
-            (Some((trace, began)), _) => chain(trace, began, problem),
+            (Some((trace, began)), _) => event_chain(trace, began, problem),
             (None, reason) => reason.map(|reason| reason.cause.clone()).unwrap_or_default(),
         },
         after_unblocking: false,
@@ -60,12 +60,12 @@ pub(crate) fn finding(survey: &Survey<'_>, problem: &Problem, trace: Option<&Tra
     }
 }
 
-fn invariant(problem: &Problem) -> &str {
+fn violated_invariant(problem: &Problem) -> &str {
     let evidence = &problem.evidence;
     match (&problem.subject, problem.severity) {
-        (Subject::Cluster(law), _) => law,
+        (ProblemSubject::Cluster(law), _) => law,
         (_, Severity::Blocks) if evidence.pdb_violation.is_none() => laws::COMPLETION,
-        (_, Severity::Blocks | Severity::Violation) => BUDGET,
+        (_, Severity::Blocks | Severity::Violation) => PDB_INVARIANT,
         (_, Severity::Outage | Severity::Errors) if evidence.unavailable.is_some() => laws::AVAILABILITY,
         (_, Severity::Outage | Severity::Errors) if evidence.lost > 0 => laws::NO_LOSS,
         (_, Severity::Outage | Severity::Errors) => laws::NO_EXPOSURE,
@@ -76,12 +76,12 @@ fn invariant(problem: &Problem) -> &str {
 fn downtime(problem: &Problem) -> Option<&Downtime> {
     let evidence = &problem.evidence;
     let lacked_pods = evidence.unavailable.is_some()
-        || evidence.symptoms.iter().any(|it| matches!(it.0, Symptom::NoEndpoints | Symptom::NoTargets));
+        || evidence.symptoms.iter().any(|it| matches!(it.0, FailureSymptom::NoEndpoints | FailureSymptom::NoTargets));
     evidence.downtime.as_ref().filter(|_| problem.severity == Severity::Outage && lacked_pods)
 }
 
 /// The trace event with which the problem began.
-fn beginning(problem: &Problem) -> Option<Heard> {
+fn first_event(problem: &Problem) -> Option<Heard> {
     let evidence = &problem.evidence;
     match problem.severity {
         Severity::Blocks => evidence.at_stop.refusal.or(evidence.pdb_violation),
@@ -92,14 +92,14 @@ fn beginning(problem: &Problem) -> Option<Heard> {
     }
 }
 
-fn chain(trace: &Trace, began: Heard, problem: &Problem) -> Vec<String> {
+fn event_chain(trace: &Trace, began: Heard, problem: &Problem) -> Vec<String> {
     let recovery = downtime(problem).into_iter().flat_map(|down| &down.recovery);
-    let mut lines = tell::chain_to(trace, &began);
-    lines.extend(recovery.map(|(_, step)| tell::line(step, &trace.names)));
+    let mut lines = tell::causal_chain_to(trace, &began);
+    lines.extend(recovery.map(|(_, step)| tell::describe_record(step, &trace.names)));
     lines
 }
 
-fn headline(survey: &Survey<'_>, app: AppId, problem: &Problem) -> String {
+fn headline(survey: &ScenarioIndex<'_>, app: AppId, problem: &Problem) -> String {
     let evidence = &problem.evidence;
     let at_risk = length(evidence.at_risk.as_secs_f64());
     match (problem.severity, evidence.unavailable, downtime(problem)) {
@@ -119,10 +119,10 @@ fn headline(survey: &Survey<'_>, app: AppId, problem: &Problem) -> String {
     }
 }
 
-fn details(survey: &Survey<'_>, app: AppId, problem: &Problem) -> Option<String> {
+fn details(survey: &ScenarioIndex<'_>, app: AppId, problem: &Problem) -> Option<String> {
     let pending = problem.evidence.pending.as_ref().map(|why| format!("A pod is Pending or missing: {why}."));
     match problem.causes.first()? {
-        Cause::PdbAllowsNone => survey.budgets(app).first().map(|budget| {
+        Cause::PdbAllowsNone => survey.pdbs(app).first().map(|budget| {
             let pods: u32 = budget.apps.iter().map(|app| survey.app(*app).replicas).sum();
             let rule = match budget.rule {
                 BudgetRule::MinAvailable(least) => format!("minAvailable: {least}"),
@@ -131,36 +131,36 @@ fn details(survey: &Survey<'_>, app: AppId, problem: &Problem) -> Option<String>
             format!("It sets {rule} and selects {}.", counted(pods.into(), "pod"))
         }),
         Cause::PdbOverlap => {
-            let names: Vec<&str> = survey.budgets(app).iter().map(|budget| budget.name.as_str()).collect();
+            let names: Vec<&str> = survey.pdbs(app).iter().map(|budget| budget.name.as_str()).collect();
             Some(format!("The overlapping ones are {}.", listed(&names)))
         }
-        _ => pending.or_else(|| wait(survey, app, downtime(problem)?)),
+        _ => pending.or_else(|| describe_longest_wait(survey, app, downtime(problem)?)),
     }
 }
 
 /// What the pod that ended an outage was waiting for during most of that outage.
-fn wait(survey: &Survey<'_>, app: AppId, downtime: &Downtime) -> Option<String> {
-    let (stage, span) = downtime.longest_wait().filter(|_| !downtime.had_running_pod())?;
+fn describe_longest_wait(survey: &ScenarioIndex<'_>, app: AppId, downtime: &Downtime) -> Option<String> {
+    let (stage, span) = downtime.slowest_stage().filter(|_| !downtime.had_running_pod())?;
     let (spec, time) = (survey.app(app), length(span.as_secs_f64()));
     let attaches = spec.volume.is_some_and(|volume| !volume.on_node);
     let what = match stage {
-        Stage::Creation if spec.is_stateful() => "for the old pod to be removed",
-        Stage::Creation => "to be created",
-        Stage::Scheduling => "for a node",
-        Stage::Preparation if attaches && span >= FORCED_DETACH => {
+        StartupStage::Creation if spec.is_stateful() => "for the old pod to be removed",
+        StartupStage::Creation => "to be created",
+        StartupStage::Scheduling => "for a node",
+        StartupStage::Preparation if attaches && span >= FORCED_DETACH_TIMEOUT => {
             "for its volume: the old node stopped before unmounting it, and Kubernetes forces the detach only after \
              6 min"
         }
-        Stage::Preparation if attaches => "for its volume to detach from the old node and attach to the new one",
-        Stage::Preparation => "for its image and container",
-        Stage::StartUp => "for its process to start listening",
-        Stage::Readiness => "for its readiness probe",
+        StartupStage::Preparation if attaches => "for its volume to detach from the old node and attach to the new one",
+        StartupStage::Preparation => "for its image and container",
+        StartupStage::StartUp => "for its process to start listening",
+        StartupStage::Readiness => "for its readiness probe",
     };
     Some(format!("The replacement pod waited {time} {what}."))
 }
 
 /// The callers whose requests failed, and the backends that were reached through the workload.
-fn affected(survey: &Survey<'_>, app: AppId, problem: &Problem) -> Vec<String> {
+fn affected_workloads(survey: &ScenarioIndex<'_>, app: AppId, problem: &Problem) -> Vec<String> {
     let groups = problem.evidence.groups.iter().map(|group| &survey.plan.spec.groups[*group]);
     let others = groups.flat_map(|group| match group.place {
         Place::App(caller) => [Some(group.app), Some(caller)],

@@ -50,7 +50,7 @@ pub(crate) enum Cause {
 }
 
 /// The stable name of a root cause, and an explanation that reads correctly for one workload or several.
-pub(crate) struct Description {
+pub(crate) struct CauseDescription {
     pub(crate) name: &'static str,
     pub(crate) explanation: &'static str,
 }
@@ -59,9 +59,9 @@ pub(crate) struct Description {
 macro_rules! describe {
     ($($cause:ident $name:literal $explanation:literal)*) => {
         impl Cause {
-            pub(crate) const fn description(self) -> Description {
+            pub(crate) const fn description(self) -> CauseDescription {
                 match self {
-                    $(Cause::$cause => Description { name: $name, explanation: $explanation },)*
+                    $(Cause::$cause => CauseDescription { name: $name, explanation: $explanation },)*
                 }
             }
         }

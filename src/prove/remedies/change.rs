@@ -73,7 +73,7 @@ pub(crate) const PRE_STOP: Setting = Setting {
     cost: "each pod takes that much longer to terminate",
     field: "spec.template.spec.containers[].lifecycle.preStop",
 };
-pub(crate) const GRACE: Setting = Setting {
+pub(crate) const GRACE_PERIOD: Setting = Setting {
     key: "grace",
     effect: "leaves the process time to shut down after the preStop hook",
     cost: "a pod that ignores SIGTERM takes longer to terminate",
@@ -122,7 +122,7 @@ pub(crate) const TRAFFIC_POLICY: Setting = Setting {
     cost: "the client source IP is no longer preserved",
     field: "Service spec.externalTrafficPolicy",
 };
-pub(crate) const DRAINING: Setting = Setting {
+pub(crate) const CONNECTION_DRAINING: Setting = Setting {
     key: "load_balancer.draining",
     effect: "lets in-flight requests finish after their target is deregistered",
     cost: "deregistration takes longer",
@@ -160,13 +160,13 @@ pub(crate) const API_ON_DOWN: Setting = Setting {
 };
 
 /// The settings that advice can change in an `[app.NAME]` table.
-pub(crate) const OF_WORKLOADS: [Setting; 15] = [
+pub(crate) const WORKLOAD_SETTINGS: [Setting; 15] = [
     REPLICAS,
     HPA_MIN,
     HPA_MAX,
     PDB,
     PRE_STOP,
-    GRACE,
+    GRACE_PERIOD,
     READINESS,
     STARTUP,
     SPREAD,
@@ -174,6 +174,6 @@ pub(crate) const OF_WORKLOADS: [Setting; 15] = [
     SIDECAR_PRE_STOP,
     ON_SIGTERM,
     TRAFFIC_POLICY,
-    DRAINING,
+    CONNECTION_DRAINING,
     READINESS_GATE,
 ];

@@ -1,7 +1,7 @@
 //! Changes to the upgrade strategy, the node pools and the control plane.
 
 use super::change::{self, Change, Setting};
-use super::{Cause, Remedy, Survey};
+use super::{Cause, Remedy, ScenarioIndex};
 use crate::base::{IntOrPercent, Span};
 use crate::config::Kind;
 use crate::world::ids::AppId;
@@ -13,7 +13,7 @@ const CONTROL_PLANE_NODES_MIN: u32 = 3;
 
 /// The purpose of a change to the strategy's settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Tuning {
+pub(super) enum TuningGoal {
     /// Upgrade one worker node at a time.
     Pace,
     /// Upgrade one control-plane node at a time.
@@ -32,7 +32,7 @@ pub(super) enum Tuning {
 
 /// The value to suggest for a setting, and when.
 #[derive(Clone, Copy)]
-enum Target {
+enum SuggestedValue {
     Flag(bool),
     /// Lower a count or percentage to 1.
     OnlyOne,
@@ -47,46 +47,50 @@ enum Target {
 /// The settings that an operator controls. Those that only describe a provider's behaviour, such as the EKS
 /// `eviction_limit` or the GKE `drain_limit`, are deliberately absent. The durations are estimates; the delay exceeds
 /// the slowest deregistration among the load balancer presets.
-const TUNINGS: [(Tuning, &str, Target); 22] = [
-    (Tuning::Pace, "max_unavailable", Target::OnlyOne),
-    (Tuning::Pace, "workers_at_once", Target::OnlyOne),
-    (Tuning::Pace, "serial", Target::OnlyOne),
-    (Tuning::Pace, "parallel", Target::OnlyOne),
-    (Tuning::Pace, "concurrency", Target::OnlyOne),
-    (Tuning::Pace, "agent_concurrency", Target::OnlyOne),
-    (Tuning::Pace, "worker_concurrency", Target::OnlyOne),
-    (Tuning::ControlPlanePace, "masters_at_once", Target::OnlyOne),
-    (Tuning::ControlPlanePace, "server_concurrency", Target::OnlyOne),
-    (Tuning::Surge, "max_surge", Target::AtLeastOne),
-    (Tuning::Patience, "drain_timeout", Target::Timeout(3600)),
-    (Tuning::Patience, "node_drain_timeout", Target::Timeout(3600)),
-    (Tuning::Evict, "drain", Target::Flag(true)),
-    (Tuning::Evict, "drain_nodes", Target::Flag(true)),
-    (Tuning::Evict, "respect_pdb", Target::Flag(true)),
-    (Tuning::Evict, "cloudonly", Target::Flag(false)),
-    (Tuning::Evict, "disable_eviction", Target::Flag(false)),
-    (Tuning::Evict, "drain_disable_eviction", Target::Flag(false)),
-    (Tuning::Deregister, "post_drain_delay", Target::Delay(180)),
-    (Tuning::Deregister, "node_soak_duration", Target::Delay(180)),
-    (Tuning::EmptyDir, "delete_emptydir_data", Target::Flag(true)),
-    (Tuning::IgnoreDaemonSets, "ignore_daemonsets", Target::Flag(true)),
+const STRATEGY_TUNINGS: [(TuningGoal, &str, SuggestedValue); 22] = [
+    (TuningGoal::Pace, "max_unavailable", SuggestedValue::OnlyOne),
+    (TuningGoal::Pace, "workers_at_once", SuggestedValue::OnlyOne),
+    (TuningGoal::Pace, "serial", SuggestedValue::OnlyOne),
+    (TuningGoal::Pace, "parallel", SuggestedValue::OnlyOne),
+    (TuningGoal::Pace, "concurrency", SuggestedValue::OnlyOne),
+    (TuningGoal::Pace, "agent_concurrency", SuggestedValue::OnlyOne),
+    (TuningGoal::Pace, "worker_concurrency", SuggestedValue::OnlyOne),
+    (TuningGoal::ControlPlanePace, "masters_at_once", SuggestedValue::OnlyOne),
+    (TuningGoal::ControlPlanePace, "server_concurrency", SuggestedValue::OnlyOne),
+    (TuningGoal::Surge, "max_surge", SuggestedValue::AtLeastOne),
+    (TuningGoal::Patience, "drain_timeout", SuggestedValue::Timeout(3600)),
+    (TuningGoal::Patience, "node_drain_timeout", SuggestedValue::Timeout(3600)),
+    (TuningGoal::Evict, "drain", SuggestedValue::Flag(true)),
+    (TuningGoal::Evict, "drain_nodes", SuggestedValue::Flag(true)),
+    (TuningGoal::Evict, "respect_pdb", SuggestedValue::Flag(true)),
+    (TuningGoal::Evict, "cloudonly", SuggestedValue::Flag(false)),
+    (TuningGoal::Evict, "disable_eviction", SuggestedValue::Flag(false)),
+    (TuningGoal::Evict, "drain_disable_eviction", SuggestedValue::Flag(false)),
+    (TuningGoal::Deregister, "post_drain_delay", SuggestedValue::Delay(180)),
+    (TuningGoal::Deregister, "node_soak_duration", SuggestedValue::Delay(180)),
+    (TuningGoal::EmptyDir, "delete_emptydir_data", SuggestedValue::Flag(true)),
+    (TuningGoal::IgnoreDaemonSets, "ignore_daemonsets", SuggestedValue::Flag(true)),
 ];
 
-impl Tuning {
+impl TuningGoal {
     fn setting(self, key: &'static str) -> Setting {
         let slower = "the upgrade takes longer";
         let (effect, cost) = match self {
-            Tuning::Pace => ("upgrades one node at a time", slower),
-            Tuning::ControlPlanePace => ("upgrades one control-plane node at a time", slower),
-            Tuning::Surge => ("adds a node before each drain", "one more node during the upgrade"),
-            Tuning::Patience => ("gives drains more time to wait for PodDisruptionBudgets", slower),
-            Tuning::Evict => ("evicts a node's pods within their PodDisruptionBudgets before the node stops", slower),
-            Tuning::Deregister => ("gives load balancers time to deregister a drained node before it stops", slower),
-            Tuning::EmptyDir => (
+            TuningGoal::Pace => ("upgrades one node at a time", slower),
+            TuningGoal::ControlPlanePace => ("upgrades one control-plane node at a time", slower),
+            TuningGoal::Surge => ("adds a node before each drain", "one more node during the upgrade"),
+            TuningGoal::Patience => ("gives drains more time to wait for PodDisruptionBudgets", slower),
+            TuningGoal::Evict => {
+                ("evicts a node's pods within their PodDisruptionBudgets before the node stops", slower)
+            }
+            TuningGoal::Deregister => {
+                ("gives load balancers time to deregister a drained node before it stops", slower)
+            }
+            TuningGoal::EmptyDir => (
                 "lets `kubectl drain` evict pods with emptyDir volumes (--delete-emptydir-data)",
                 "the data in those volumes is lost",
             ),
-            Tuning::IgnoreDaemonSets => (
+            TuningGoal::IgnoreDaemonSets => (
                 "lets `kubectl drain` skip DaemonSet pods (--ignore-daemonsets)",
                 "those pods run until the node stops",
             ),
@@ -95,20 +99,22 @@ impl Tuning {
     }
 }
 
-impl Survey<'_> {
-    pub(super) fn of_cluster(&self, cause: Cause) -> Remedy {
+impl ScenarioIndex<'_> {
+    pub(super) fn cluster_remedy(&self, cause: Cause) -> Remedy {
         let plane = &self.plan.spec.control_plane;
         let three = (plane.replicas < CONTROL_PLANE_NODES_MIN && !plane.managed)
             .then(|| change::CONTROL_PLANE_NODES.change("cluster", CONTROL_PLANE_NODES_MIN, "3 control-plane nodes"));
         let control_plane = |manual: &str| {
-            Remedy::manual(manual).standard(three.clone()).standard(self.tuning(Tuning::ControlPlanePace))
+            Remedy::manual(manual)
+                .with_standard(three.clone())
+                .with_standard(self.strategy_changes(TuningGoal::ControlPlanePace))
         };
         match cause {
             Cause::QuorumLost => control_plane(
                 "upgrade one control-plane node at a time, and wait until its etcd member has rejoined. Five members \
                  also tolerate a failure meanwhile. Take an etcd snapshot first",
             ),
-            Cause::NoSpareMember => self.spare_member(),
+            Cause::NoSpareMember => self.etcd_tolerance_remedy(),
             Cause::ApiDown => {
                 control_plane("upgrade one control-plane node at a time, and make the API load balancer check /readyz")
             }
@@ -116,23 +122,23 @@ impl Survey<'_> {
                 "upgrade the control plane before the nodes, one minor version at a time (strategy.hops)",
             ),
             Cause::UpgradeStopped => Remedy::manual("resolve the error above, then run the upgrade again")
-                .or_any(self.tuning(Tuning::IgnoreDaemonSets)),
-            other => Remedy::manual(super::by_hand(other)),
+                .or_try_each(self.strategy_changes(TuningGoal::IgnoreDaemonSets)),
+            other => Remedy::manual(super::manual_fix(other)),
         }
     }
 
     /// The changes with this purpose that the strategy offers and the scenario has not made yet.
-    pub(super) fn tuning(&self, purpose: Tuning) -> Vec<Change> {
-        let change = |(_, key, target): &(Tuning, &'static str, Target)| {
-            let value = self.tuned(key, *target)?;
+    pub(super) fn strategy_changes(&self, purpose: TuningGoal) -> Vec<Change> {
+        let change = |(_, key, target): &(TuningGoal, &'static str, SuggestedValue)| {
+            let value = self.suggested_value(key, *target)?;
             let summary = format!("strategy.{key} = {value}");
             Some(purpose.setting(key).change("strategy", value, summary))
         };
-        TUNINGS.iter().filter(|(of, ..)| *of == purpose).filter_map(change).collect()
+        STRATEGY_TUNINGS.iter().filter(|(of, ..)| *of == purpose).filter_map(change).collect()
     }
 
     /// The suggested value as TOML, if the strategy has this setting and does not meet the target yet.
-    fn tuned(&self, key: &str, target: Target) -> Option<String> {
+    fn suggested_value(&self, key: &str, target: SuggestedValue) -> Option<String> {
         let values = &self.plan.strategy.values;
         let kind = values.entry().settings.iter().find(|setting| setting.key == key)?.kind;
         let count = || match kind {
@@ -144,11 +150,15 @@ impl Survey<'_> {
         let span = || matches!(kind, Kind::Duration { .. }).then(|| values.span(key));
         let minutes = |seconds: u64| format!("\"{}m\"", seconds / 60);
         match target {
-            Target::Flag(value) => (matches!(kind, Kind::Bool) && values.flag(key) != value).then(|| value.to_string()),
-            Target::OnlyOne => (count()?.of_rounding_up(nodes) > 1).then(|| "1".to_owned()),
-            Target::AtLeastOne => (count()?.of_rounding_up(nodes) == 0).then(|| "1".to_owned()),
-            Target::Delay(seconds) => (span()? < Span::secs(seconds)).then(|| minutes(seconds)),
-            Target::Timeout(seconds) => (!span()?.is_zero() && span()? < Span::secs(seconds)).then(|| minutes(seconds)),
+            SuggestedValue::Flag(value) => {
+                (matches!(kind, Kind::Bool) && values.flag(key) != value).then(|| value.to_string())
+            }
+            SuggestedValue::OnlyOne => (count()?.of_rounding_up(nodes) > 1).then(|| "1".to_owned()),
+            SuggestedValue::AtLeastOne => (count()?.of_rounding_up(nodes) == 0).then(|| "1".to_owned()),
+            SuggestedValue::Delay(seconds) => (span()? < Span::secs(seconds)).then(|| minutes(seconds)),
+            SuggestedValue::Timeout(seconds) => {
+                (!span()?.is_zero() && span()? < Span::secs(seconds)).then(|| minutes(seconds))
+            }
         }
     }
 

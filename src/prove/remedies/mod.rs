@@ -12,12 +12,12 @@ mod workload;
 
 pub(super) use cause::Cause;
 pub(super) use change::Change;
-pub(super) use survey::Survey;
+pub(super) use survey::ScenarioIndex;
 
 use crate::base::words::listed;
 use crate::world::ids::AppId;
 use crate::world::spec::Keeper;
-use cluster::Tuning;
+use cluster::TuningGoal;
 
 /// The changes and manual steps that address a root cause.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -31,7 +31,7 @@ pub(super) struct Remedy {
 }
 
 impl Remedy {
-    fn standard(mut self, changes: impl IntoIterator<Item = Change>) -> Remedy {
+    fn with_standard(mut self, changes: impl IntoIterator<Item = Change>) -> Remedy {
         for change in changes {
             if !self.standard.iter().any(|known| known.setting == change.setting && known.table == change.table) {
                 self.standard.push(change);
@@ -41,15 +41,15 @@ impl Remedy {
     }
 
     /// Adds one alternative that consists of all these changes.
-    fn or(mut self, changes: impl IntoIterator<Item = Change>) -> Remedy {
+    fn or_try(mut self, changes: impl IntoIterator<Item = Change>) -> Remedy {
         let changes: Vec<Change> = changes.into_iter().collect();
         self.alternatives.extend(Some(changes).filter(|changes| !changes.is_empty()));
         self
     }
 
     /// Adds each change as an alternative of its own.
-    fn or_any(self, changes: impl IntoIterator<Item = Change>) -> Remedy {
-        changes.into_iter().fold(self, |remedy, change| remedy.or([change]))
+    fn or_try_each(self, changes: impl IntoIterator<Item = Change>) -> Remedy {
+        changes.into_iter().fold(self, |remedy, change| remedy.or_try([change]))
     }
 
     fn manual(text: impl Into<String>) -> Remedy {
@@ -59,80 +59,84 @@ impl Remedy {
     /// Describes the first fix to try, without a final full stop.
     pub(super) fn summary(&self) -> String {
         let first = Some(&self.standard).filter(|changes| !changes.is_empty()).or(self.alternatives.first());
-        first.map_or_else(|| self.manual.clone(), summary)
+        first.map_or_else(|| self.manual.clone(), summarize_changes)
     }
 }
 
 /// The changes as a list in a sentence.
-pub(super) fn summary<'c>(changes: impl IntoIterator<Item = &'c Change>) -> String {
+pub(super) fn summarize_changes<'c>(changes: impl IntoIterator<Item = &'c Change>) -> String {
     let summaries = changes.into_iter().map(|change| change.summary.as_str());
     listed(&summaries.filter(|summary| !summary.is_empty()).collect::<Vec<_>>())
 }
 
-impl Survey<'_> {
+impl ScenarioIndex<'_> {
     /// The remedy for all causes of one problem, given with the main cause first. `app` is `None` for the cluster.
     pub(super) fn remedy(&self, app: Option<AppId>, causes: &[Cause]) -> Remedy {
-        let mut remedies = causes.iter().map(|cause| self.remedy_of(app, *cause));
+        let mut remedies = causes.iter().map(|cause| self.remedy_for_cause(app, *cause));
         let main = remedies.next().unwrap_or_default();
         if app.zip(causes.first()).is_some_and(|(app, cause)| self.is_inherent(app, *cause)) {
             return main;
         }
-        remedies.fold(main, |all, more| more.alternatives.into_iter().fold(all.standard(more.standard), Remedy::or))
+        remedies.fold(main, |all, more| {
+            more.alternatives.into_iter().fold(all.with_standard(more.standard), Remedy::or_try)
+        })
     }
 
-    fn remedy_of(&self, app: Option<AppId>, cause: Cause) -> Remedy {
+    fn remedy_for_cause(&self, app: Option<AppId>, cause: Cause) -> Remedy {
         match app {
-            Some(app) => self.of_workload(app, cause),
-            None => self.of_cluster(cause),
+            Some(app) => self.workload_remedy(app, cause),
+            None => self.cluster_remedy(cause),
         }
     }
 
-    fn of_workload(&self, app: AppId, cause: Cause) -> Remedy {
-        let protect = |text: &str| Remedy::manual(text).standard(self.protections(app));
-        let capacity = || self.tuning(Tuning::Surge).into_iter().chain(self.more_nodes(Some(app)));
+    fn workload_remedy(&self, app: AppId, cause: Cause) -> Remedy {
+        let protect = |text: &str| Remedy::manual(text).with_standard(self.missing_protections(app));
+        let capacity = || self.strategy_changes(TuningGoal::Surge).into_iter().chain(self.more_nodes(Some(app)));
         match cause {
-            Cause::SingleReplica | Cause::PdbAllowsNone if self.is_inherent(app, cause) => self.obstacle(app, cause),
+            Cause::SingleReplica | Cause::PdbAllowsNone if self.is_inherent(app, cause) => {
+                self.cannot_scale_remedy(app, cause)
+            }
             Cause::SingleReplica => protect("run two replicas on different nodes, with a PodDisruptionBudget"),
-            Cause::PdbAllowsNone => self.relaxed_pdb(app),
+            Cause::PdbAllowsNone => self.blocking_pdb_remedy(app),
             Cause::NoPdb | Cause::WebhookDown => self.keep_one_ready(app, cause),
             Cause::SameNode => Remedy::manual("remove the pod affinity, and spread the pods across nodes")
-                .standard(self.spread(app))
-                .standard(self.protections(app)),
+                .with_standard(self.spread_across_nodes(app))
+                .with_standard(self.missing_protections(app)),
             Cause::PdbAwaitsPending | Cause::Unschedulable => {
                 Remedy::manual("add node capacity or quota, or relax the pods' scheduling constraints")
-                    .or_any(capacity())
+                    .or_try_each(capacity())
             }
             Cause::DrainTimeout => Remedy::manual("spread the pods across nodes, or allow more evictions at a time")
-                .or_any(self.tuning(Tuning::Patience))
-                .or(self.spread(app)),
+                .or_try_each(self.strategy_changes(TuningGoal::Patience))
+                .or_try(self.spread_across_nodes(app)),
             Cause::EmptyDir => Remedy::manual("pass --delete-emptydir-data to `kubectl drain` if the data may be lost")
-                .standard(self.tuning(Tuning::EmptyDir)),
+                .with_standard(self.strategy_changes(TuningGoal::EmptyDir)),
             Cause::PdbBypassed => {
                 Remedy::manual("drain nodes through the Eviction API, and give replacement pods time and capacity")
-                    .or_any(self.tuning(Tuning::Evict))
-                    .or_any(self.tuning(Tuning::Patience))
-                    .or_any(capacity())
+                    .or_try_each(self.strategy_changes(TuningGoal::Evict))
+                    .or_try_each(self.strategy_changes(TuningGoal::Patience))
+                    .or_try_each(capacity())
             }
             Cause::NotEvicted => Remedy::manual(
                 "use a strategy that drains each node before it stops. Only client retries can hide a sudden failure",
             )
-            .or_any(self.tuning(Tuning::Evict))
-            .or_any(self.tuning(Tuning::Patience)),
+            .or_try_each(self.strategy_changes(TuningGoal::Evict))
+            .or_try_each(self.strategy_changes(TuningGoal::Patience)),
             Cause::NoPreStop | Cause::ShortPreStop | Cause::HookFillsGrace | Cause::SidecarFirst => {
-                self.later_exit(app)
+                self.early_exit_remedy(app)
             }
-            Cause::CutConnections | Cause::IgnoresSigterm => self.graceful_shutdown(app),
-            Cause::NoReadiness => protect("add a readiness probe").standard(self.readiness(app)),
-            Cause::NodeInPath | Cause::DaemonSetPod => self.safe_path(app, cause),
-            Cause::NoTargets => self.healthy_targets(app),
+            Cause::CutConnections | Cause::IgnoresSigterm => self.cut_connections_remedy(app),
+            Cause::NoReadiness => protect("add a readiness probe").with_standard(self.add_readiness_probe(app)),
+            Cause::NodeInPath | Cause::DaemonSetPod => self.node_in_path_remedy(app, cause),
+            Cause::NoTargets => self.no_targets_remedy(app),
             Cause::Overload => protect("run more replicas, or drain fewer nodes at a time")
-                .or(self.one_more_replica(app))
-                .or_any(self.tuning(Tuning::Pace)),
-            Cause::NoSpareReplica => self.spare_replica(app),
-            Cause::SlowEndpointUpdate => self.longer_sleep(app),
+                .or_try(self.one_more_replica(app))
+                .or_try_each(self.strategy_changes(TuningGoal::Pace)),
+            Cause::NoSpareReplica => self.spare_replica_remedy(app),
+            Cause::SlowEndpointUpdate => self.longer_pre_stop_remedy(app),
             Cause::StrandedKubelets => self.api_failover(),
-            Cause::SlowRecovery => self.faster_recovery(app),
-            Cause::NoSpareMember => self.spare_member(),
+            Cause::SlowRecovery => self.slow_recovery_remedy(app),
+            Cause::NoSpareMember => self.etcd_tolerance_remedy(),
             Cause::PdbOverlap
             | Cause::PdbAwaitsReady
             | Cause::BarePod
@@ -149,7 +153,7 @@ impl Survey<'_> {
             | Cause::VersionSkew
             | Cause::ApiDown
             | Cause::UpgradeStopped
-            | Cause::OtherInvariant => Remedy::manual(by_hand(cause)),
+            | Cause::OtherInvariant => Remedy::manual(manual_fix(cause)),
         }
     }
 
@@ -161,15 +165,15 @@ impl Survey<'_> {
             return Remedy::manual(format!("add a PodDisruptionBudget with minAvailable: {least}"));
         }
         Remedy::manual("keep a pod Ready with two or more replicas and a PodDisruptionBudget")
-            .standard(self.protections(app))
-            .standard(self.replicas_and_pdb(app))
-            .or_any(self.shared_pdbs(app))
-            .or_any(self.tuning(Tuning::Pace))
+            .with_standard(self.missing_protections(app))
+            .with_standard(self.replicas_and_pdb(app))
+            .or_try_each(self.limit_shared_pdbs(app))
+            .or_try_each(self.strategy_changes(TuningGoal::Pace))
     }
 }
 
 /// The causes whose remedy needs a decision that only the owner can make.
-const BY_HAND: [(Cause, &str); 12] = [
+const MANUAL_FIXES: [(Cause, &str); 12] = [
     (Cause::PdbOverlap, "change the selectors so that only one PodDisruptionBudget selects each pod"),
     (
         Cause::PdbAwaitsReady,
@@ -195,7 +199,7 @@ const BY_HAND: [(Cause, &str); 12] = [
     (Cause::BadVersion, "release the new version as a canary, and abort if its analysis fails"),
 ];
 
-fn by_hand(cause: Cause) -> &'static str {
-    let found = BY_HAND.iter().find(|(of, _)| *of == cause);
+fn manual_fix(cause: Cause) -> &'static str {
+    let found = MANUAL_FIXES.iter().find(|(of, _)| *of == cause);
     found.map_or("change the upgrade plan, or allow this in [objective]", |(_, text)| text)
 }

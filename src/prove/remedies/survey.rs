@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::base::{IdVec, Span};
 use crate::scenario::assumed::Topic;
-use crate::scenario::{Role, Scenario};
+use crate::scenario::{Scenario, WorkloadRole};
 use crate::world::ids::AppId;
 use crate::world::spec::{AppSpec, BudgetSpec, Keeper, OnSigterm, ProbeSpec};
 
@@ -12,7 +12,7 @@ use crate::world::spec::{AppSpec, BudgetSpec, Keeper, OnSigterm, ProbeSpec};
 const SLOW_START_UP: Span = Span::secs(60);
 
 /// A scenario with an index of each workload's PodDisruptionBudgets, clients and assumed values.
-pub(crate) struct Survey<'p> {
+pub(crate) struct ScenarioIndex<'p> {
     pub(crate) plan: &'p Scenario,
     budgets: IdVec<AppId, Vec<&'p BudgetSpec>>,
     served: BTreeSet<AppId>,
@@ -20,8 +20,8 @@ pub(crate) struct Survey<'p> {
     unknown_sigterm: BTreeSet<&'p str>,
 }
 
-impl<'p> Survey<'p> {
-    pub(crate) fn new(plan: &'p Scenario) -> Survey<'p> {
+impl<'p> ScenarioIndex<'p> {
+    pub(crate) fn new(plan: &'p Scenario) -> ScenarioIndex<'p> {
         let mut budgets: IdVec<AppId, Vec<&BudgetSpec>> = plan.spec.apps.iter().map(|_| Vec::new()).collect();
         for budget in &plan.spec.budgets {
             budget.apps.iter().for_each(|app| budgets[*app].push(budget));
@@ -32,7 +32,7 @@ impl<'p> Survey<'p> {
             entries.flat_map(|assumed| &assumed.of).map(String::as_str).collect()
         };
         let (unknown_start_up, unknown_sigterm) = (unknown(Topic::StartUp), unknown(Topic::Sigterm));
-        Survey { plan, budgets, served, unknown_start_up, unknown_sigterm }
+        ScenarioIndex { plan, budgets, served, unknown_start_up, unknown_sigterm }
     }
 
     pub(crate) fn app(&self, app: AppId) -> &'p AppSpec {
@@ -40,7 +40,7 @@ impl<'p> Survey<'p> {
     }
 
     /// The PodDisruptionBudgets that select the workload's pods.
-    pub(crate) fn budgets(&self, app: AppId) -> &[&'p BudgetSpec] {
+    pub(crate) fn pdbs(&self, app: AppId) -> &[&'p BudgetSpec] {
         &self.budgets[app]
     }
 
@@ -59,16 +59,16 @@ impl<'p> Survey<'p> {
     }
 
     /// Whether a PodDisruptionBudget keeps at least one of the workload's pods from being evicted.
-    pub(crate) fn keeps_a_pod(&self, app: AppId) -> bool {
-        self.budgets(app).iter().any(|budget| self.plan.spec.evictions_allowed(budget) < self.app(app).replicas)
+    pub(crate) fn pdb_protects_a_pod(&self, app: AppId) -> bool {
+        self.pdbs(app).iter().any(|budget| self.plan.spec.evictions_allowed(budget) < self.app(app).replicas)
     }
 
     /// Whether another replica would be one more interchangeable server.
     pub(crate) fn can_scale(&self, app: AppId) -> bool {
         let spec = self.app(app);
         let is_interchangeable = match self.plan.role(app) {
-            Role::Stateless | Role::Webhook | Role::AddOn => true,
-            Role::DataStore | Role::QuorumMember | Role::Singleton => false,
+            WorkloadRole::Stateless | WorkloadRole::Webhook | WorkloadRole::AddOn => true,
+            WorkloadRole::DataStore | WorkloadRole::QuorumMember | WorkloadRole::Singleton => false,
         };
         let shares_a_volume = spec.volume.is_some() && !spec.is_stateful();
         is_interchangeable && spec.keeper == Keeper::Controller && !spec.is_daemon() && !shares_a_volume

@@ -1,55 +1,57 @@
 //! Changes that let an upgrade tolerate one fault.
 
 use super::change::{self, Change};
-use super::cluster::Tuning;
-use super::{Remedy, Survey};
+use super::cluster::TuningGoal;
+use super::{Remedy, ScenarioIndex};
 use crate::base::Span;
 use crate::world::ids::AppId;
 use crate::world::spec::{HealthCheck, OnDown, Spread};
 
 /// The fewest etcd members that keep quorum if one member is being upgraded and another fails.
-const CONTROL_PLANE_NODES: u32 = 5;
+const FAULT_TOLERANT_ETCD_SIZE: u32 = 5;
 /// The fewest replicas that leave one serving if one is drained and another fails.
-const REPLICAS: u32 = 3;
+const FAULT_TOLERANT_REPLICAS: u32 = 3;
 /// The preStop sleeps to try, in seconds. The first outlasts a leader failover (about 25 s) or the detection of a dead API
 /// server connection (45 s), and the second both delays together.
-const SLEEPS_S: [u64; 2] = [60, 90];
+const PRE_STOP_SLEEPS_S: [u64; 2] = [60, 90];
 
-impl Survey<'_> {
+impl ScenarioIndex<'_> {
     /// The remedy for etcd losing quorum when a member fails during the upgrade.
-    pub(super) fn spare_member(&self) -> Remedy {
+    pub(super) fn etcd_tolerance_remedy(&self) -> Remedy {
         let manual = "upgrade one control-plane node at a time, and check that all etcd members are healthy first";
-        Remedy::manual(manual).standard(self.five_nodes()).standard(self.tuning(Tuning::ControlPlanePace))
+        Remedy::manual(manual)
+            .with_standard(self.five_control_plane_nodes())
+            .with_standard(self.strategy_changes(TuningGoal::ControlPlanePace))
     }
 
     /// The remedy for a workload whose last pods fail while a drain has removed another pod.
-    pub(super) fn spare_replica(&self, app: AppId) -> Remedy {
-        let is_short = self.app(app).replicas < REPLICAS;
+    pub(super) fn spare_replica_remedy(&self, app: AppId) -> Remedy {
+        let is_short = self.app(app).replicas < FAULT_TOLERANT_REPLICAS;
         Remedy::manual("run three or more replicas on different nodes and in different zones")
-            .standard(self.one_more_replica(app).into_iter().filter(|_| is_short))
-            .standard(self.protections(app))
-            .or(self.spread(app))
-            .or(self.zone_spread(app))
-            .or_any(self.tuning(Tuning::Pace))
-            .or_any(self.tuning(Tuning::Surge))
-            .or(self.one_more_replica(app))
+            .with_standard(self.one_more_replica(app).into_iter().filter(|_| is_short))
+            .with_standard(self.missing_protections(app))
+            .or_try(self.spread_across_nodes(app))
+            .or_try(self.zone_spread(app))
+            .or_try_each(self.strategy_changes(TuningGoal::Pace))
+            .or_try_each(self.strategy_changes(TuningGoal::Surge))
+            .or_try(self.one_more_replica(app))
     }
 
     /// The remedy for a drained pod that exits while a fault delays endpoint updates.
-    pub(super) fn longer_sleep(&self, app: AppId) -> Remedy {
-        let next = SLEEPS_S.into_iter().find(|seconds| Span::secs(*seconds) > self.app(app).pre_stop);
+    pub(super) fn longer_pre_stop_remedy(&self, app: AppId) -> Remedy {
+        let next = PRE_STOP_SLEEPS_S.into_iter().find(|seconds| Span::secs(*seconds) > self.app(app).pre_stop);
         Remedy::manual("make the API load balancer close connections to unhealthy API servers, and retry in clients")
-            .standard(next.into_iter().flat_map(|seconds| self.sleep(app, seconds)))
-            .or(self.five_nodes())
+            .with_standard(next.into_iter().flat_map(|seconds| self.pre_stop_changes(app, seconds)))
+            .or_try(self.five_control_plane_nodes())
     }
 
     /// The remedy for a fault from which the cluster recovers more slowly during the upgrade.
-    pub(super) fn faster_recovery(&self, app: AppId) -> Remedy {
+    pub(super) fn slow_recovery_remedy(&self, app: AppId) -> Remedy {
         Remedy::manual("keep the Kubernetes API available throughout the upgrade, and upgrade fewer nodes at a time")
-            .or(self.five_nodes())
-            .or_any(self.tuning(Tuning::ControlPlanePace))
-            .or_any(self.tuning(Tuning::Pace))
-            .or(self.one_more_replica(app))
+            .or_try(self.five_control_plane_nodes())
+            .or_try_each(self.strategy_changes(TuningGoal::ControlPlanePace))
+            .or_try_each(self.strategy_changes(TuningGoal::Pace))
+            .or_try(self.one_more_replica(app))
     }
 
     /// For kubelets that miss their heartbeats because they stay connected to a failed API server.
@@ -62,21 +64,21 @@ impl Survey<'_> {
             change::API_HEALTH_CHECK.change("cluster", "\"readyz\"", "/readyz as the API load balancer's health check");
         let cut = change::API_ON_DOWN.change("cluster", "\"cut\"", "closing connections to unhealthy API servers");
         Remedy::manual("make the API load balancer check /readyz often, and close connections to unhealthy API servers")
-            .standard((plane.load_balancer.check != HealthCheck::Readyz).then_some(check))
-            .standard((plane.load_balancer.on_down == OnDown::Keep).then_some(cut))
+            .with_standard((plane.load_balancer.check != HealthCheck::Readyz).then_some(check))
+            .with_standard((plane.load_balancer.on_down == OnDown::Keep).then_some(cut))
     }
 
     /// Raises the control plane to five nodes. `None` if it has that many already or is managed.
-    fn five_nodes(&self) -> Option<Change> {
+    fn five_control_plane_nodes(&self) -> Option<Change> {
         let plane = &self.plan.spec.control_plane;
-        (plane.replicas < CONTROL_PLANE_NODES && !plane.managed)
-            .then(|| change::CONTROL_PLANE_NODES.change("cluster", CONTROL_PLANE_NODES, "5 control-plane nodes"))
+        (plane.replicas < FAULT_TOLERANT_ETCD_SIZE && !plane.managed)
+            .then(|| change::CONTROL_PLANE_NODES.change("cluster", FAULT_TOLERANT_ETCD_SIZE, "5 control-plane nodes"))
     }
 
     fn zone_spread(&self, app: AppId) -> Option<Change> {
         let spec = self.app(app);
         let has_zones = self.plan.spec.pools.iter().any(|pool| pool.runs_apps && pool.zones > 1);
         let applies = has_zones && !spec.is_daemon() && !matches!(spec.spread, Spread::Zones(_) | Spread::OnePerHost);
-        applies.then(|| self.set(app, change::SPREAD, "\"zones\"", "spreading across zones"))
+        applies.then(|| self.workload_change(app, change::SPREAD, "\"zones\"", "spreading across zones"))
     }
 }

@@ -1,12 +1,12 @@
 //! Changes to a workload and its load balancer.
 
 use super::change::{self, Change, Setting};
-use super::cluster::Tuning;
-use super::{Cause, Remedy, Survey};
+use super::cluster::TuningGoal;
+use super::{Cause, Remedy, ScenarioIndex};
 use crate::base::{Ratio, Span};
 use crate::config::ValueKind;
 use crate::engine::Dist;
-use crate::scenario::Role;
+use crate::scenario::WorkloadRole;
 use crate::world::ids::AppId;
 use crate::world::spec::{BudgetSpec, ExternalPolicy, Keeper, OnSigterm, Spread, UnhealthyEviction};
 
@@ -14,18 +14,18 @@ use crate::world::spec::{BudgetSpec, ExternalPolicy, Keeper, OnSigterm, Spread, 
 /// cluster; the rest is a margin for a busy control plane. An estimate.
 const SLEEP_MARGIN_S: u64 = 10;
 /// The longest preStop sleep to try when the computed sleep is not enough, in seconds. An estimate.
-const SLEEP_TRIED_MAX_S: u64 = 60;
+const MAX_TRIED_SLEEP_S: u64 = 60;
 /// The bounds on the time to leave between the end of the preStop hook and SIGKILL, in seconds. The upper bound is what
 /// the default grace period of 30 s leaves after a 10 s sleep. An estimate.
-const SHUTDOWN_S: std::ops::RangeInclusive<u64> = 10..=20;
+const SHUTDOWN_TIME_S: std::ops::RangeInclusive<u64> = 10..=20;
 /// A startup probe that allows 2 minutes, twice the slow start-up that advice is tested with.
 const STARTUP_PROBE: &str = "{ period = \"5s\", failure_threshold = 24 }";
 /// The connection draining timeout to suggest, in seconds. An estimate that covers ordinary requests.
-const DRAINING_S: u64 = 60;
+const DRAINING_TIMEOUT_S: u64 = 60;
 /// The fewest members with which a consensus group survives the loss of one member.
 const QUORUM_MEMBERS_MIN: u32 = 3;
 /// The quantile used in place of the maximum of an unbounded distribution.
-const WORST_CASE: Ratio = Ratio::from_ppm(999_000);
+const WORST_CASE_QUANTILE: Ratio = Ratio::from_ppm(999_000);
 
 fn whole_seconds(span: Span) -> u64 {
     span.as_nanos().div_ceil(Span::secs(1).as_nanos())
@@ -37,12 +37,18 @@ fn with_article(seconds: u64) -> String {
     format!("{} {seconds} s", if starts_with_vowel { "an" } else { "a" })
 }
 
-fn worst(dist: &Dist) -> Span {
-    dist.max().unwrap_or_else(|| dist.quantile(WORST_CASE))
+fn worst_case(dist: &Dist) -> Span {
+    dist.max().unwrap_or_else(|| dist.quantile(WORST_CASE_QUANTILE))
 }
 
-impl Survey<'_> {
-    pub(super) fn set(&self, app: AppId, setting: Setting, value: impl ToString, summary: impl Into<String>) -> Change {
+impl ScenarioIndex<'_> {
+    pub(super) fn workload_change(
+        &self,
+        app: AppId,
+        setting: Setting,
+        value: impl ToString,
+        summary: impl Into<String>,
+    ) -> Change {
         setting.change(&format!("app.{}", self.app(app).name), value, summary)
     }
 
@@ -50,33 +56,33 @@ impl Survey<'_> {
     pub(super) fn is_inherent(&self, app: AppId, cause: Cause) -> bool {
         let is_irreplaceable = |members| self.app(app).replicas < members && !self.can_scale(app);
         match self.plan.role(app) {
-            Role::QuorumMember if cause == Cause::PdbAllowsNone => is_irreplaceable(QUORUM_MEMBERS_MIN),
+            WorkloadRole::QuorumMember if cause == Cause::PdbAllowsNone => is_irreplaceable(QUORUM_MEMBERS_MIN),
             _ if matches!(cause, Cause::SingleReplica | Cause::PdbAllowsNone) => is_irreplaceable(2),
             _ => matches!(cause, Cause::NotRecreated | Cause::BarePod | Cause::LocalVolume),
         }
     }
 
     /// Says why a workload must not get another replica, and what its owner can do instead.
-    pub(super) fn obstacle(&self, app: AppId, cause: Cause) -> Remedy {
+    pub(super) fn cannot_scale_remedy(&self, app: AppId, cause: Cause) -> Remedy {
         let spec = self.app(app);
         let obstacle = match self.plan.role(app) {
-            _ if spec.keeper == Keeper::Nobody => return Remedy::manual(super::by_hand(Cause::BarePod)),
+            _ if spec.keeper == Keeper::Nobody => return Remedy::manual(super::manual_fix(Cause::BarePod)),
             _ if spec.keeper == Keeper::Job => "evicting a Job's pod restarts its work. Let the Job finish first",
             _ if spec.is_daemon() => "this DaemonSet runs on one node. Add a second node that it can run on",
-            Role::QuorumMember => "a consensus group needs three configured members to lose one. Add members",
-            Role::Singleton => {
+            WorkloadRole::QuorumMember => "a consensus group needs three configured members to lose one. Add members",
+            WorkloadRole::Singleton => {
                 "this workload must not run twice. Before you add a replica, move any local data to a shared database \
                  and add leader election for any background work"
             }
-            Role::DataStore if spec.volume.is_some() => {
+            WorkloadRole::DataStore if spec.volume.is_some() => {
                 "a second pod cannot share this data store's volume. Set up replication with failover"
             }
-            Role::DataStore if !spec.is_stateful() => {
+            WorkloadRole::DataStore if !spec.is_stateful() => {
                 "a second pod would be a separate data store, and without a persistent volume the data is lost when \
                  the pod moves. Set up replication with failover"
             }
-            Role::DataStore => "a second pod would be a separate data store. Set up replication with failover",
-            Role::Stateless | Role::Webhook | Role::AddOn => {
+            WorkloadRole::DataStore => "a second pod would be a separate data store. Set up replication with failover",
+            WorkloadRole::Stateless | WorkloadRole::Webhook | WorkloadRole::AddOn => {
                 "the pod has a volume that attaches to one node at a time. Give each replica its own volume"
             }
         };
@@ -89,7 +95,7 @@ impl Survey<'_> {
 
     /// The standard protections that a workload lacks: replicas, a PodDisruptionBudget, a preStop hook and probes. Each
     /// covers a case that a given seed may not produce.
-    pub(super) fn protections(&self, app: AppId) -> Vec<Change> {
+    pub(super) fn missing_protections(&self, app: AppId) -> Vec<Change> {
         let spec = self.app(app);
         let is_evicted_safely = spec.replicas > 1 || self.can_scale(app);
         if !self.has_clients(app) || !is_evicted_safely || spec.keeper != Keeper::Controller {
@@ -97,11 +103,11 @@ impl Survey<'_> {
         }
         let mut changes = self.replicas_and_pdb(app);
         if spec.pre_stop.is_zero() && !spec.is_daemon() {
-            changes.extend(self.sleep(app, self.needed_sleep(app)));
+            changes.extend(self.pre_stop_changes(app, self.needed_pre_stop_s(app)));
         }
-        changes.extend(self.readiness(app));
+        changes.extend(self.add_readiness_probe(app));
         if self.is_start_up_assumed(app) && self.needs_startup_probe(app) && !spec.is_daemon() {
-            changes.push(self.set(app, change::STARTUP, STARTUP_PROBE, "a startup probe"));
+            changes.push(self.workload_change(app, change::STARTUP, STARTUP_PROBE, "a startup probe"));
         }
         changes
     }
@@ -112,10 +118,14 @@ impl Survey<'_> {
         let mut changes = if fewest == 1 { self.scaled_to(app, 2) } else { Vec::new() };
         let replicas = if changes.is_empty() { spec.replicas } else { spec.replicas.max(2) };
         let takes_pdb = replicas > 1 && spec.keeper == Keeper::Controller && !spec.is_daemon();
-        match *self.budgets(app) {
-            [] if takes_pdb => changes.push(self.own_pdb(app, None, "a PodDisruptionBudget")),
-            [own] if takes_pdb && self.is_own(app, own) && !(1..replicas).contains(&own.allowed_of(replicas)) => {
-                changes.push(self.own_pdb(app, Some(own), "maxUnavailable: 1 in the PodDisruptionBudget"));
+        match *self.pdbs(app) {
+            [] if takes_pdb => changes.push(self.own_pdb_change(app, None, "a PodDisruptionBudget")),
+            [own]
+                if takes_pdb
+                    && self.is_own_pdb(app, own)
+                    && !(1..replicas).contains(&own.disruptions_allowed(replicas)) =>
+            {
+                changes.push(self.own_pdb_change(app, Some(own), "maxUnavailable: 1 in the PodDisruptionBudget"));
             }
             _ => {}
         }
@@ -123,22 +133,22 @@ impl Survey<'_> {
     }
 
     /// Whether the PodDisruptionBudget is the workload's `pdb`, rather than a `[[budget]]`.
-    fn is_own(&self, app: AppId, budget: &BudgetSpec) -> bool {
+    fn is_own_pdb(&self, app: AppId, budget: &BudgetSpec) -> bool {
         budget.apps == [app] && budget.name == self.app(app).name
     }
 
-    fn own_pdb(&self, app: AppId, old: Option<&BudgetSpec>, summary: &str) -> Change {
+    fn own_pdb_change(&self, app: AppId, old: Option<&BudgetSpec>, summary: &str) -> Change {
         let value = match old.map(|budget| budget.unhealthy) {
             Some(UnhealthyEviction::AlwaysAllow) => "{ max_unavailable = 1, unhealthy_pod_eviction = \"AlwaysAllow\" }",
             Some(UnhealthyEviction::IfHealthyBudget) | None => "{ max_unavailable = 1 }",
         };
-        self.set(app, change::PDB, value, summary)
+        self.workload_change(app, change::PDB, value, summary)
     }
 
     /// Limits each `[[budget]]` that selects the workload to one eviction at a time.
-    pub(super) fn shared_pdbs(&self, app: AppId) -> Vec<Change> {
+    pub(super) fn limit_shared_pdbs(&self, app: AppId) -> Vec<Change> {
         let spec = &self.plan.spec;
-        let shared = self.budgets(app).iter().filter(|budget| !self.is_own(app, budget));
+        let shared = self.pdbs(app).iter().filter(|budget| !self.is_own_pdb(app, budget));
         let limit = |budget: &&BudgetSpec| {
             let summary = format!("maxUnavailable: 1 in PodDisruptionBudget {}", budget.name);
             change::SHARED_PDB.change(&format!("budget.{}", budget.name), 1, summary)
@@ -146,17 +156,17 @@ impl Survey<'_> {
         shared.filter(|budget| spec.evictions_allowed(budget) != 1 && spec.has_scale(budget)).map(limit).collect()
     }
 
-    pub(super) fn relaxed_pdb(&self, app: AppId) -> Remedy {
-        if !self.budgets(app).iter().all(|budget| self.plan.spec.has_scale(budget)) {
+    pub(super) fn blocking_pdb_remedy(&self, app: AppId) -> Remedy {
+        if !self.pdbs(app).iter().all(|budget| self.plan.spec.has_scale(budget)) {
             return Remedy::manual(
                 "set minAvailable to an integer below the number of pods. maxUnavailable and percentages do not work \
                  for bare pods, Jobs or DaemonSets, which have no scale subresource",
             );
         }
         Remedy::manual("add a replica, or set maxUnavailable: 1 in the PodDisruptionBudget")
-            .standard(self.replicas_and_pdb(app))
-            .standard(self.shared_pdbs(app))
-            .standard(self.protections(app))
+            .with_standard(self.replicas_and_pdb(app))
+            .with_standard(self.limit_shared_pdbs(app))
+            .with_standard(self.missing_protections(app))
     }
 
     pub(super) fn one_more_replica(&self, app: AppId) -> Vec<Change> {
@@ -168,42 +178,50 @@ impl Survey<'_> {
         if !self.can_scale(app) {
             return Vec::new();
         }
-        let count = self.set(app, change::REPLICAS, replicas.max(spec.replicas), format!("{replicas} replicas"));
+        let count =
+            self.workload_change(app, change::REPLICAS, replicas.max(spec.replicas), format!("{replicas} replicas"));
         let Some(hpa) = spec.hpa else { return vec![count] };
-        let min = self.set(app, change::HPA_MIN, replicas, format!("minReplicas: {replicas} in the autoscaler"));
-        let max = self.set(app, change::HPA_MAX, replicas, format!("maxReplicas: {replicas}"));
+        let min =
+            self.workload_change(app, change::HPA_MIN, replicas, format!("minReplicas: {replicas} in the autoscaler"));
+        let max = self.workload_change(app, change::HPA_MAX, replicas, format!("maxReplicas: {replicas}"));
         let count = Change { summary: String::new(), ..count };
         [count, min].into_iter().chain((hpa.max < replicas).then_some(max)).collect()
     }
 
-    pub(super) fn readiness(&self, app: AppId) -> Option<Change> {
-        self.app(app).readiness.is_none().then(|| self.set(app, change::READINESS, "{}", "a readiness probe"))
+    pub(super) fn add_readiness_probe(&self, app: AppId) -> Option<Change> {
+        self.app(app)
+            .readiness
+            .is_none()
+            .then(|| self.workload_change(app, change::READINESS, "{}", "a readiness probe"))
     }
 
-    pub(super) fn spread(&self, app: AppId) -> Option<Change> {
+    pub(super) fn spread_across_nodes(&self, app: AppId) -> Option<Change> {
         let spec = self.app(app);
         let is_spread = matches!(spec.spread, Spread::OnePerHost | Spread::Hosts(_));
-        (!is_spread && !spec.is_daemon()).then(|| self.set(app, change::SPREAD, "\"hosts\"", "spreading across nodes"))
+        (!is_spread && !spec.is_daemon())
+            .then(|| self.workload_change(app, change::SPREAD, "\"hosts\"", "spreading across nodes"))
     }
 
     /// How long a terminating pod must keep serving, in seconds and rounded up to a multiple of 5.
-    fn needed_sleep(&self, app: AppId) -> u64 {
+    fn needed_pre_stop_s(&self, app: AppId) -> u64 {
         let delay = self.app(app).balancer.as_ref().map_or(Span::ZERO, |balancer| match balancer.policy {
-            _ if balancer.to_pods => worst(&balancer.deregistration),
-            ExternalPolicy::Local => balancer.interval * u64::from(balancer.unhealthy) + worst(&balancer.propagation),
+            _ if balancer.to_pods => worst_case(&balancer.deregistration),
+            ExternalPolicy::Local => {
+                balancer.interval * u64::from(balancer.unhealthy) + worst_case(&balancer.propagation)
+            }
             ExternalPolicy::Cluster => Span::ZERO,
         });
         (whole_seconds(delay) + SLEEP_MARGIN_S).next_multiple_of(5)
     }
 
     /// A preStop sleep of at least `seconds`, with the grace period and the sidecar settings that it needs.
-    pub(super) fn sleep(&self, app: AppId, seconds: u64) -> Vec<Change> {
+    pub(super) fn pre_stop_changes(&self, app: AppId, seconds: u64) -> Vec<Change> {
         let spec = self.app(app);
         let (old, grace) = (whole_seconds(spec.pre_stop), whole_seconds(spec.grace));
         let new = seconds.max(old);
-        let needed_grace = new + grace.saturating_sub(old).clamp(*SHUTDOWN_S.start(), *SHUTDOWN_S.end());
+        let needed_grace = new + grace.saturating_sub(old).clamp(*SHUTDOWN_TIME_S.start(), *SHUTDOWN_TIME_S.end());
         let timed = |setting, seconds: u64, noun| {
-            self.set(app, setting, format!("\"{seconds}s\""), format!("{} {noun}", with_article(seconds)))
+            self.workload_change(app, setting, format!("\"{seconds}s\""), format!("{} {noun}", with_article(seconds)))
         };
         let mut changes = Vec::new();
         // If the sidecar stops first, `spec.pre_stop` is the sidecar's hook rather than the application's.
@@ -213,12 +231,12 @@ impl Survey<'_> {
         if self.has_regular_sidecar(app) && (new > old || spec.sidecar_goes_first) {
             changes.push(match self.plan.spec.control_plane.from.at_least(1, 29) {
                 // Source: KEP-753: sidecar containers are enabled by default from 1.29.
-                true => self.set(app, change::NATIVE_SIDECAR, true, "a native sidecar"),
+                true => self.workload_change(app, change::NATIVE_SIDECAR, true, "a native sidecar"),
                 false => timed(change::SIDECAR_PRE_STOP, new, "preStop sleep in the sidecar"),
             });
         }
         if grace < needed_grace && (new > old || old >= grace) {
-            changes.push(timed(change::GRACE, needed_grace, "grace period"));
+            changes.push(timed(change::GRACE_PERIOD, needed_grace, "grace period"));
         }
         changes
     }
@@ -233,39 +251,44 @@ impl Survey<'_> {
     }
 
     /// The remedy for a pod that stops while it still gets traffic.
-    pub(super) fn later_exit(&self, app: AppId) -> Remedy {
-        let doubled = (whole_seconds(self.app(app).pre_stop) * 2).next_multiple_of(5).min(SLEEP_TRIED_MAX_S);
+    pub(super) fn early_exit_remedy(&self, app: AppId) -> Remedy {
+        let doubled = (whole_seconds(self.app(app).pre_stop) * 2).next_multiple_of(5).min(MAX_TRIED_SLEEP_S);
         Remedy::manual("keep terminating pods serving until kube-proxy and load balancers stop routing to them")
-            .standard(self.replicas_and_pdb(app).into_iter().filter(|_| !self.protections(app).is_empty()))
-            .standard(self.sleep(app, self.needed_sleep(app)))
-            .standard(self.protections(app))
-            .or(self.draining(app))
-            .or(self.sleep(app, doubled))
-            .or(self.cluster_policy(app))
-            .or_any(self.tuning(Tuning::Deregister))
-            .or(self.closes_connections(app))
+            .with_standard(self.replicas_and_pdb(app).into_iter().filter(|_| !self.missing_protections(app).is_empty()))
+            .with_standard(self.pre_stop_changes(app, self.needed_pre_stop_s(app)))
+            .with_standard(self.missing_protections(app))
+            .or_try(self.connection_draining(app))
+            .or_try(self.pre_stop_changes(app, doubled))
+            .or_try(self.cluster_traffic_policy(app))
+            .or_try_each(self.strategy_changes(TuningGoal::Deregister))
+            .or_try(self.drain_on_sigterm(app))
     }
 
     /// The remedy for a pod that cuts requests or keep-alive connections when it stops.
-    pub(super) fn graceful_shutdown(&self, app: AppId) -> Remedy {
+    pub(super) fn cut_connections_remedy(&self, app: AppId) -> Remedy {
         let spec = self.app(app);
-        let grace = whole_seconds(spec.pre_stop + worst(&spec.latency)) + SHUTDOWN_S.end();
-        let longer =
-            self.set(app, change::GRACE, format!("\"{grace}s\""), format!("{} grace period", with_article(grace)));
+        let grace = whole_seconds(spec.pre_stop + worst_case(&spec.latency)) + SHUTDOWN_TIME_S.end();
+        let longer = self.workload_change(
+            app,
+            change::GRACE_PERIOD,
+            format!("\"{grace}s\""),
+            format!("{} grace period", with_article(grace)),
+        );
         Remedy::manual("make clients reconnect and retry, because a terminating pod must close its connections")
-            .standard(self.protections(app))
-            .or(self.draining(app))
-            .or(self.closes_connections(app))
-            .or((Span::secs(grace) > spec.grace).then_some(longer))
+            .with_standard(self.missing_protections(app))
+            .or_try(self.connection_draining(app))
+            .or_try(self.drain_on_sigterm(app))
+            .or_try((Span::secs(grace) > spec.grace).then_some(longer))
     }
 
-    pub(crate) fn closes_connections(&self, app: AppId) -> Option<Change> {
+    pub(crate) fn drain_on_sigterm(&self, app: AppId) -> Option<Change> {
         let summary = "a graceful shutdown on SIGTERM (a change to the application)";
-        (self.app(app).on_sigterm != OnSigterm::Drain).then(|| self.set(app, change::ON_SIGTERM, "\"drain\"", summary))
+        (self.app(app).on_sigterm != OnSigterm::Drain)
+            .then(|| self.workload_change(app, change::ON_SIGTERM, "\"drain\"", summary))
     }
 
     /// The remedy for traffic that fails at a node on its way to a pod.
-    pub(super) fn safe_path(&self, app: AppId, cause: Cause) -> Remedy {
+    pub(super) fn node_in_path_remedy(&self, app: AppId, cause: Cause) -> Remedy {
         let manual = match self.app(app).balancer {
             _ if cause == Cause::DaemonSetPod => {
                 "run the server as a Deployment, or remove each node from its load balancers before it stops"
@@ -276,33 +299,39 @@ impl Survey<'_> {
             }
             None => "drain each node before it stops. Only client retries can hide a sudden failure",
         };
-        let remedy = Remedy::manual(manual).or(self.draining(app)).or_any(self.tuning(Tuning::Deregister));
+        let remedy = Remedy::manual(manual)
+            .or_try(self.connection_draining(app))
+            .or_try_each(self.strategy_changes(TuningGoal::Deregister));
         match self.app(app).balancer.as_ref().is_some_and(|balancer| balancer.policy == ExternalPolicy::Local) {
-            true if cause != Cause::DaemonSetPod => remedy.standard(self.sleep(app, self.needed_sleep(app))),
+            true if cause != Cause::DaemonSetPod => {
+                remedy.with_standard(self.pre_stop_changes(app, self.needed_pre_stop_s(app)))
+            }
             true | false => remedy,
         }
-        .or(self.cluster_policy(app))
+        .or_try(self.cluster_traffic_policy(app))
     }
 
     /// The remedy for a load balancer that runs out of healthy targets.
-    pub(super) fn healthy_targets(&self, app: AppId) -> Remedy {
+    pub(super) fn no_targets_remedy(&self, app: AppId) -> Remedy {
         let lacks_gate = self.app(app).balancer.as_ref().is_some_and(|it| it.to_pods && !it.readiness_gate);
         Remedy::manual("replace fewer nodes at a time, and wait until the load balancer reports the new ones healthy")
-            .standard(self.protections(app))
-            .standard(lacks_gate.then(|| self.set(app, change::READINESS_GATE, true, "a pod readiness gate")))
-            .or(self.cluster_policy(app))
-            .or_any(self.tuning(Tuning::Pace))
-            .or_any(self.tuning(Tuning::Deregister))
+            .with_standard(self.missing_protections(app))
+            .with_standard(
+                lacks_gate.then(|| self.workload_change(app, change::READINESS_GATE, true, "a pod readiness gate")),
+            )
+            .or_try(self.cluster_traffic_policy(app))
+            .or_try_each(self.strategy_changes(TuningGoal::Pace))
+            .or_try_each(self.strategy_changes(TuningGoal::Deregister))
     }
 
-    fn draining(&self, app: AppId) -> Option<Change> {
-        self.app(app).balancer.as_ref()?.draining.filter(|timeout| *timeout < Span::secs(DRAINING_S))?;
-        let summary = format!("{DRAINING_S} s of connection draining on the load balancer");
-        Some(self.set(app, change::DRAINING, format!("\"{DRAINING_S}s\""), summary))
+    fn connection_draining(&self, app: AppId) -> Option<Change> {
+        self.app(app).balancer.as_ref()?.draining.filter(|timeout| *timeout < Span::secs(DRAINING_TIMEOUT_S))?;
+        let summary = format!("{DRAINING_TIMEOUT_S} s of connection draining on the load balancer");
+        Some(self.workload_change(app, change::CONNECTION_DRAINING, format!("\"{DRAINING_TIMEOUT_S}s\""), summary))
     }
 
-    fn cluster_policy(&self, app: AppId) -> Option<Change> {
+    fn cluster_traffic_policy(&self, app: AppId) -> Option<Change> {
         self.app(app).balancer.as_ref().filter(|it| it.policy == ExternalPolicy::Local && !it.to_pods)?;
-        Some(self.set(app, change::TRAFFIC_POLICY, "\"Cluster\"", "externalTrafficPolicy: Cluster"))
+        Some(self.workload_change(app, change::TRAFFIC_POLICY, "\"Cluster\"", "externalTrafficPolicy: Cluster"))
     }
 }

@@ -1,6 +1,6 @@
 //! The lines of a facts file (`--facts`) with which the user can replace a value that the import assumed.
 
-use super::wording::workload;
+use super::wording::workload_name;
 use crate::config::printed::printed_key;
 use crate::scenario::Scenario;
 use crate::scenario::assumed::Topic;
@@ -10,7 +10,7 @@ use crate::world::spec::Place;
 
 /// Example facts-file lines that state the assumed value for the first affected workload. `None` if a facts file cannot
 /// state the topic, or the workload was not imported.
-pub(super) fn example(plan: &Scenario, assumption: &Assumption) -> Option<String> {
+pub(super) fn example_lines(plan: &Scenario, assumption: &Assumption) -> Option<String> {
     let topic = Topic::ALL.into_iter().find(|topic| topic.id() == assumption.id)?;
     let comment = match topic {
         Topic::PreStop => "how long the hook really takes",
@@ -23,19 +23,19 @@ pub(super) fn example(plan: &Scenario, assumption: &Assumption) -> Option<String
     let key = topic.keys().first()?;
     // The assumed start-up time is a range, and this is its upper end.
     let value = if topic == Topic::StartUp { "\"2s\"" } else { assumption.values.get(key)?.as_str() };
-    let is_affected = |subject: &&String| assumption.affected.iter().any(|name| name == workload(subject));
+    let is_affected = |subject: &&String| assumption.affected.iter().any(|name| name == workload_name(subject));
     let subject = assumption.of.iter().find(is_affected).or(assumption.of.first())?;
-    let app = plan.spec.apps.ids().find(|app| plan.spec.apps[*app].name == workload(subject))?;
-    let mut header = format!("workload.{}", name(plan, app)?);
+    let app = plan.spec.apps.ids().find(|app| plan.spec.apps[*app].name == workload_name(subject))?;
+    let mut header = format!("workload.{}", workload_key(plan, app)?);
     // A facts file states how clients connect once per workload, but a request rate for each caller.
-    if let Some(caller) = caller(plan, app, subject).filter(|_| topic == Topic::RequestRate) {
-        header += &format!(".callers.{}", name(plan, caller)?);
+    if let Some(caller) = calling_workload(plan, app, subject).filter(|_| topic == Topic::RequestRate) {
+        header += &format!(".callers.{}", workload_key(plan, caller)?);
     }
     Some(format!("[{header}]\n{key} = {value}  # {comment}"))
 }
 
 /// The workload in which the clients of `app` run, for a subject `WORKLOAD/GROUP`.
-fn caller(plan: &Scenario, app: AppId, subject: &str) -> Option<AppId> {
+fn calling_workload(plan: &Scenario, app: AppId, subject: &str) -> Option<AppId> {
     let (_, name) = subject.split_once('/')?;
     let group = plan.spec.groups.iter().find(|group| group.app == app && group.name == name)?;
     let Place::App(caller) = group.place else { return None };
@@ -43,7 +43,7 @@ fn caller(plan: &Scenario, app: AppId, subject: &str) -> Option<AppId> {
 }
 
 /// A workload's key in a facts file. It has the kind only if another workload has the same namespace and name.
-fn name(plan: &Scenario, app: AppId) -> Option<String> {
+fn workload_key(plan: &Scenario, app: AppId) -> Option<String> {
     let object = plan.object(app);
     object.namespace.as_ref()?;
     let others = plan.spec.apps.ids().filter(|other| *other != app).map(|other| plan.object(other));

@@ -25,12 +25,12 @@ use crate::sim::{self, Finished, InternalError, Needs, Outcome, Watch};
 use crate::world::messages::fact::Fact;
 
 /// The kinds of assumed infrastructure value that may be to blame for a violation.
-const INFRASTRUCTURE: [Topic; 3] = [Topic::LoadBalancer, Topic::NodeSize, Topic::NodeCount];
+const INFRASTRUCTURE_TOPICS: [Topic; 3] = [Topic::LoadBalancer, Topic::NodeSize, Topic::NodeCount];
 /// The number of seeds that must pass with more favorable infrastructure, so that different timing alone does not
 /// explain the pass.
-const BENIGN_SEEDS: u64 = 3;
+const CONFIRMATION_SEEDS: u64 = 3;
 /// A pod that stays unscheduled for longer than this lacks a node; a scheduler failover is shorter. An estimate.
-const PENDING_MAX: Span = Span::secs(30);
+const MAX_NORMAL_PENDING_TIME: Span = Span::secs(30);
 /// The stage that tests benign infrastructure.
 const BENIGN_STAGE: &str = "testing the assumed infrastructure";
 /// The stage that tests worse values for each topic.
@@ -59,12 +59,12 @@ pub fn run_with_progress(
 ) -> Result<Finished, InternalError> {
     let mut finished = sim::run(plan, seed, watch)?;
     let monitor = Monitor { watch: Watch { trace: false, ..watch }, stage };
-    let review = Review::after(plan, &finished, monitor)?;
-    let basis = review.basis(plan);
+    let review = AssumptionReview::from_run(plan, &finished, monitor)?;
+    let basis = review.scenario_to_simulate(plan);
     if review.excuse.is_some() {
         finished = sim::run(&basis, seed, watch)?;
     }
-    super::findings::add(&mut finished, &basis, plan, watch)?;
+    super::findings::add_findings(&mut finished, &basis, plan, watch)?;
     let outcome = &mut finished.outcome;
     outcome.caveats = review.caveats(&basis, outcome.verdict, monitor)?;
     outcome.verdict = outcome.caveats.verdict(outcome.verdict);
@@ -77,9 +77,9 @@ pub fn run_with_progress(
 
 /// The scenario with plausible worse values in place of the assumed values of these topics. `None` if there is no worse
 /// value.
-pub(super) fn with_worse(plan: &Scenario, topics: &[Topic]) -> Option<Scenario> {
+pub(super) fn with_worse_assumptions(plan: &Scenario, topics: &[Topic]) -> Option<Scenario> {
     topics.iter().fold(None, |so_far: Option<Scenario>, topic| {
-        let worse = variants::worse(so_far.as_ref().unwrap_or(plan), *topic);
+        let worse = variants::with_worse_values(so_far.as_ref().unwrap_or(plan), *topic);
         worse.and_then(|variant| variant.plan.ok()).or(so_far)
     })
 }
@@ -98,58 +98,69 @@ impl<'a> Monitor<'a> {
 }
 
 /// Records which assumed infrastructure values must be replaced before a scenario is evaluated.
-pub(super) struct Review {
+pub(super) struct AssumptionReview {
     seed: u64,
-    excuse: Option<Excuse>,
+    excuse: Option<AssumptionArtifact>,
 }
 
 /// A violation that disappears when the values assumed for `topics` are replaced by more favorable ones.
-struct Excuse {
+struct AssumptionArtifact {
     topics: Vec<Topic>,
-    trial: Trial,
+    trial: SensitivityRun,
 }
 
 /// A run with the less favorable values for one kind of assumed value.
-struct Trial {
+struct SensitivityRun {
     /// The workloads, client groups or node pools whose values were changed.
     changed: BTreeSet<String>,
     /// The run's outcome, or `None` if the values could not be simulated.
     outcome: Option<Outcome>,
 }
 
-impl Review {
+impl AssumptionReview {
     /// Creates a review that keeps all assumed infrastructure values.
-    pub(super) const fn unchanged(seed: u64) -> Review {
-        Review { seed, excuse: None }
+    pub(super) const fn unchanged(seed: u64) -> AssumptionReview {
+        AssumptionReview { seed, excuse: None }
     }
 
     /// Checks on one seed whether assumed infrastructure alone causes a violation. Simulates nothing unless the
     /// scenario assumes infrastructure.
-    pub(super) fn new(plan: &Scenario, seed: u64, stop: Option<&AtomicBool>) -> Result<Review, InternalError> {
-        let first = match plan.assumed.iter().any(|assumed| INFRASTRUCTURE.contains(&assumed.topic)) {
-            true => attempt(plan, seed, Watch { stop, ..Watch::default() })?,
+    pub(super) fn new(
+        plan: &Scenario,
+        seed: u64,
+        stop: Option<&AtomicBool>,
+    ) -> Result<AssumptionReview, InternalError> {
+        let first = match plan.assumed.iter().any(|assumed| INFRASTRUCTURE_TOPICS.contains(&assumed.topic)) {
+            true => try_run(plan, seed, Watch { stop, ..Watch::default() })?,
             false => None,
         };
-        first
-            .map_or(Ok(Review::unchanged(seed)), |first| Review::after(plan, &first, Monitor::new(stop, &|_, _, _| {})))
+        first.map_or(Ok(AssumptionReview::unchanged(seed)), |first| {
+            AssumptionReview::from_run(plan, &first, Monitor::new(stop, &|_, _, _| {}))
+        })
     }
 
     /// Checks whether assumed infrastructure alone caused a violation in the finished run `first`, starting with its
     /// seed.
-    fn after(plan: &Scenario, first: &Finished, monitor: Monitor<'_>) -> Result<Review, InternalError> {
+    fn from_run(plan: &Scenario, first: &Finished, monitor: Monitor<'_>) -> Result<AssumptionReview, InternalError> {
         let (seed, stop) = (first.outcome.seed, monitor.watch.stop);
-        let suspects = if first.outcome.verdict == Verdict::Refuted { suspects(plan, first, stop)? } else { vec![] };
+        let suspects =
+            if first.outcome.verdict == Verdict::Refuted { suspect_topics(plan, first, stop)? } else { vec![] };
         let together = (suspects.len() > 1).then_some(suspects.as_slice());
         for topics in suspects.chunks(1).chain(together) {
-            let Some(variants::Variant { plan: Ok(benign), changed }) = variants::benign(plan, topics) else {
+            let Some(variants::ModifiedScenario { plan: Ok(benign), changed }) =
+                variants::with_favorable_values(plan, topics)
+            else {
                 continue;
             };
             if always_holds(&benign, seed, monitor)? {
-                let trial = Trial { changed, outcome: Some(first.outcome.clone()) };
-                return Ok(Review { seed, excuse: Some(Excuse { topics: topics.to_vec(), trial }) });
+                let trial = SensitivityRun { changed, outcome: Some(first.outcome.clone()) };
+                return Ok(AssumptionReview {
+                    seed,
+                    excuse: Some(AssumptionArtifact { topics: topics.to_vec(), trial }),
+                });
             }
         }
-        Ok(Review::unchanged(seed))
+        Ok(AssumptionReview::unchanged(seed))
     }
 
     /// Whether more favorable infrastructure is simulated in place of the assumed infrastructure.
@@ -159,8 +170,9 @@ impl Review {
 
     /// The scenario to simulate: `plan`, with more favorable infrastructure if the assumed values alone cause a
     /// violation.
-    pub(super) fn basis<'p>(&self, plan: &'p Scenario) -> Cow<'p, Scenario> {
-        let benign = self.excuse.as_ref().and_then(|excuse| variants::benign(plan, &excuse.topics)?.plan.ok());
+    pub(super) fn scenario_to_simulate<'p>(&self, plan: &'p Scenario) -> Cow<'p, Scenario> {
+        let benign =
+            self.excuse.as_ref().and_then(|excuse| variants::with_favorable_values(plan, &excuse.topics)?.plan.ok());
         benign.map_or(Cow::Borrowed(plan), Cow::Owned)
     }
 
@@ -181,13 +193,13 @@ impl Review {
                 assumptions.extend(entries.iter().map(|assumed| excuse.trial.assumption(basis, assumed, true)));
             } else if simulated == Verdict::Holds {
                 (monitor.stage)(WORSE_STAGE, done, total);
-                let trial = Trial::of_worse(basis, topic, self.seed, monitor.watch)?;
+                let trial = SensitivityRun::with_worse_values(basis, topic, self.seed, monitor.watch)?;
                 assumptions.extend(entries.iter().map(|assumed| trial.assumption(basis, assumed, false)));
             } else {
-                assumptions.extend(entries.iter().map(untested));
+                assumptions.extend(entries.iter().map(untested_assumption));
             }
         }
-        assumptions.iter_mut().for_each(|assumption| assumption.fact = facts::example(basis, assumption));
+        assumptions.iter_mut().for_each(|assumption| assumption.fact = facts::example_lines(basis, assumption));
         let served: BTreeSet<_> =
             basis.spec.groups.iter().flat_map(|group| [Some(group.app), group.via]).flatten().collect();
         let coverage = Coverage { workloads: basis.spec.apps.iter().count(), with_clients: served.len() };
@@ -195,73 +207,78 @@ impl Review {
     }
 }
 
-impl Trial {
-    fn of_worse(plan: &Scenario, topic: Topic, seed: u64, watch: Watch<'_>) -> Result<Trial, InternalError> {
-        let Some(worse) = variants::worse(plan, topic) else {
-            return Ok(Trial { changed: BTreeSet::new(), outcome: None });
+impl SensitivityRun {
+    fn with_worse_values(
+        plan: &Scenario,
+        topic: Topic,
+        seed: u64,
+        watch: Watch<'_>,
+    ) -> Result<SensitivityRun, InternalError> {
+        let Some(worse) = variants::with_worse_values(plan, topic) else {
+            return Ok(SensitivityRun { changed: BTreeSet::new(), outcome: None });
         };
         let finished = match &worse.plan {
-            Ok(plan) => attempt(plan, seed, watch)?,
+            Ok(plan) => try_run(plan, seed, watch)?,
             Err(_) => None,
         };
-        Ok(Trial { changed: worse.changed, outcome: finished.map(|finished| finished.outcome) })
+        Ok(SensitivityRun { changed: worse.changed, outcome: finished.map(|finished| finished.outcome) })
     }
 
     /// Describes one assumed value with the result of this run. Harm is attributed to the changed workloads that suffer
     /// it. If no changed workload does, any changed value may be the cause.
     fn assumption(&self, plan: &Scenario, assumed: &Assumed, is_benign: bool) -> Assumption {
-        let harmless = || Assumption { flips_verdict: Some(false), ..untested(assumed) };
+        let harmless = || Assumption { flips_verdict: Some(false), ..untested_assumption(assumed) };
         let mut subjects: Vec<&String> = assumed.of.iter().filter(|name| self.changed.contains(*name)).collect();
         if subjects.is_empty() {
             return harmless();
         }
-        let condition = wording::condition(plan, assumed, is_benign);
+        let condition = wording::describe_worse_case(plan, assumed, is_benign);
         let outcome = match &self.outcome {
             Some(outcome) if outcome.verdict == Verdict::Holds => return harmless(),
             Some(outcome) => outcome,
             None => {
                 let consequence = Some(format!("{condition}, the scenario cannot be simulated"));
-                return Assumption { consequence, ..untested(assumed) };
+                return Assumption { consequence, ..untested_assumption(assumed) };
             }
         };
         let at_risk = outcome.requests.by_app.iter().filter(|(_, share)| share.lost > 0 || share.exposed_s > 0.0);
         let mut affected: BTreeSet<&str> = at_risk.map(|(name, _)| name.as_str()).collect();
         let is_per_workload = !matches!(assumed.topic, Topic::Strategy | Topic::NodeCount | Topic::NodeSize);
-        let suffers = |subject: &String| affected.contains(wording::workload(subject));
+        let suffers = |subject: &String| affected.contains(wording::workload_name(subject));
         if is_per_workload && self.changed.iter().any(suffers) {
             subjects.retain(|subject| suffers(subject));
-            affected = subjects.iter().map(|subject| wording::workload(subject)).collect();
+            affected = subjects.iter().map(|subject| wording::workload_name(subject)).collect();
         }
         let Some(first) = subjects.first() else { return harmless() };
         let affected: Vec<String> = affected.into_iter().map(str::to_owned).collect();
         Assumption {
-            message: wording::message(assumed, &subjects, is_benign),
+            message: wording::describe_assumption(assumed, &subjects, is_benign),
             flips_verdict: Some(true),
-            consequence: Some(format!("{condition}, {}", wording::harm(outcome, &affected))),
-            option: wording::option(assumed.topic, first),
+            consequence: Some(format!("{condition}, {}", wording::describe_harm(outcome, &affected))),
+            option: wording::override_option(assumed.topic, first),
             affected,
-            ..untested(assumed)
+            ..untested_assumption(assumed)
         }
     }
 }
 
-fn untested(assumed: &Assumed) -> Assumption {
+fn untested_assumption(assumed: &Assumed) -> Assumption {
     Assumption {
         id: assumed.topic.id(),
-        message: wording::message(assumed, &Vec::from_iter(&assumed.of), false),
+        message: wording::describe_assumption(assumed, &Vec::from_iter(&assumed.of), false),
         values: assumed.values.iter().cloned().collect(),
         of: assumed.of.clone(),
         flips_verdict: None,
         consequence: None,
         affected: Vec::new(),
         fact: None,
-        option: wording::option(assumed.topic, assumed.of.first().map_or("NAME", String::as_str)),
+        option: wording::override_option(assumed.topic, assumed.of.first().map_or("NAME", String::as_str)),
     }
 }
 
 /// Runs a generated scenario, whose failure must not discard the user's verdict. Returns `None` if it cannot be
 /// simulated, and an error only if it was cancelled.
-fn attempt(plan: &Scenario, seed: u64, watch: Watch<'_>) -> Result<Option<Finished>, InternalError> {
+fn try_run(plan: &Scenario, seed: u64, watch: Watch<'_>) -> Result<Option<Finished>, InternalError> {
     match sim::run_for(Needs::Totals, plan, seed, watch) {
         Ok(finished) => Ok(Some(finished)),
         Err(stopped @ InternalError::Stopped { .. }) => Err(stopped),
@@ -270,9 +287,9 @@ fn attempt(plan: &Scenario, seed: u64, watch: Watch<'_>) -> Result<Option<Finish
 }
 
 fn always_holds(plan: &Scenario, first_seed: u64, monitor: Monitor<'_>) -> Result<bool, InternalError> {
-    for done in 0..BENIGN_SEEDS {
-        (monitor.stage)(BENIGN_STAGE, done, BENIGN_SEEDS);
-        let finished = attempt(plan, first_seed.wrapping_add(done), monitor.watch)?;
+    for done in 0..CONFIRMATION_SEEDS {
+        (monitor.stage)(BENIGN_STAGE, done, CONFIRMATION_SEEDS);
+        let finished = try_run(plan, first_seed.wrapping_add(done), monitor.watch)?;
         if finished.is_none_or(|finished| finished.outcome.verdict != Verdict::Holds) {
             return Ok(false);
         }
@@ -282,13 +299,13 @@ fn always_holds(plan: &Scenario, first_seed: u64, monitor: Monitor<'_>) -> Resul
 
 /// The assumed infrastructure that may have caused the violation in `run`. Nodes are suspects only if a pod lacked a
 /// node: otherwise more nodes would merely change the order of evictions, and could hide a problem of the workload.
-fn suspects(plan: &Scenario, run: &Finished, stop: Option<&AtomicBool>) -> Result<Vec<Topic>, InternalError> {
-    let mut suspects = INFRASTRUCTURE.to_vec();
+fn suspect_topics(plan: &Scenario, run: &Finished, stop: Option<&AtomicBool>) -> Result<Vec<Topic>, InternalError> {
+    let mut suspects = INFRASTRUCTURE_TOPICS.to_vec();
     suspects.retain(|topic| plan.assumed.iter().any(|assumed| assumed.topic == *topic));
     if suspects.iter().any(|topic| *topic != Topic::LoadBalancer) {
         let lacked_nodes = match &run.trace {
             Some(trace) => had_pending_pod(trace),
-            None => attempt(plan, run.outcome.seed, Watch { trace: true, stop, progress: None })?
+            None => try_run(plan, run.outcome.seed, Watch { trace: true, stop, progress: None })?
                 .and_then(|traced| traced.trace)
                 .is_some_and(|trace| had_pending_pod(&trace)),
         };
@@ -297,17 +314,17 @@ fn suspects(plan: &Scenario, run: &Finished, stop: Option<&AtomicBool>) -> Resul
     Ok(suspects)
 }
 
-/// Whether a pod that was created during the run stayed unscheduled for longer than [`PENDING_MAX`].
+/// Whether a pod that was created during the run stayed unscheduled for longer than [`MAX_NORMAL_PENDING_TIME`].
 fn had_pending_pod(trace: &Trace) -> bool {
     let mut waiting = BTreeMap::new();
     for record in &trace.records {
         if let Fact::PodCreated { pod } = record.fact {
             waiting.insert(pod, record.at);
         } else if let Fact::PodBound { pod, .. } | Fact::PodGone { pod } = record.fact
-            && waiting.remove(&pod).is_some_and(|created| record.at.since(created) > PENDING_MAX)
+            && waiting.remove(&pod).is_some_and(|created| record.at.since(created) > MAX_NORMAL_PENDING_TIME)
         {
             return true;
         }
     }
-    waiting.into_values().any(|created| trace.end.since(created) > PENDING_MAX)
+    waiting.into_values().any(|created| trace.end.since(created) > MAX_NORMAL_PENDING_TIME)
 }

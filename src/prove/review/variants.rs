@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::base::{CollectMap, Span};
 use crate::config::{Table, Value, ValueKind};
 use crate::prove::edit;
-use crate::prove::remedies::Survey;
+use crate::prove::remedies::ScenarioIndex;
 use crate::scenario::assumed::Topic;
 use crate::scenario::{self, Refused, Scenario};
 use crate::world::ids::AppId;
@@ -14,13 +14,13 @@ use crate::world::spec::{AppSpec, ExternalPolicy};
 /// The upper end of the default start-up time. A probe that allows no more than this leaves no slower value to test.
 const USUAL_START_UP: Span = Span::secs(2);
 /// The factor by which the real request rate may plausibly exceed the assumed one. An estimate.
-const BUSIER: i64 = 10;
+const REQUEST_RATE_FACTOR: i64 = 10;
 /// How many times more or larger nodes the real cluster may plausibly have; an estimate.
-const MORE_CAPACITY: i64 = 2;
+const CAPACITY_FACTOR: i64 = 2;
 /// The connection draining timeout that AWS applies when draining is enabled.
-const DRAINING: &str = "300s";
+const AWS_DRAINING_TIMEOUT: &str = "300s";
 /// The preset that drops requests most readily: a Classic ELB has no connection draining by default.
-const CUTTING_PRESET: &str = "elb-classic";
+const NO_DRAINING_PRESET: &str = "elb-classic";
 /// The preset that is slowest to notice that a node has no pod left under `externalTrafficPolicy: Local`.
 const SLOW_CHECK_PRESET: &str = "nlb-local";
 /// A preStop hook of this length outlasts the health checks of [`SLOW_CHECK_PRESET`]; an estimate.
@@ -29,14 +29,14 @@ const HEALTH_CHECK_DELAY: Span = Span::secs(40);
 const NEUTRAL_PRESET: &str = "generic";
 
 /// A scenario with other values in place of the assumed ones.
-pub(super) struct Variant {
+pub(super) struct ModifiedScenario {
     pub(super) plan: Result<Scenario, Refused>,
     /// The workloads, client groups or node pools whose values were replaced.
     pub(super) changed: BTreeSet<String>,
 }
 
 /// The upgrade tool that a cluster may plausibly be upgraded with instead of `strategy`.
-pub(super) fn other_strategy(strategy: &str) -> &'static str {
+pub(super) fn alternative_strategy(strategy: &str) -> &'static str {
     match strategy {
         "eks-managed" => "eks-managed-minimal",
         "eks-auto" | "eksctl" | "karpenter-drift" => "eks-managed",
@@ -49,21 +49,21 @@ pub(super) fn other_strategy(strategy: &str) -> &'static str {
 }
 
 /// Replaces the assumed values of `topic` by plausible worse ones. `None` if there is no worse value.
-pub(super) fn worse(plan: &Scenario, topic: Topic) -> Option<Variant> {
+pub(super) fn with_worse_values(plan: &Scenario, topic: Topic) -> Option<ModifiedScenario> {
     let apps: BTreeMap<&str, AppId> = plan.spec.apps.entries().map(|(id, app)| (app.name.as_str(), id)).collect_map();
-    let survey = Survey::new(plan);
+    let survey = ScenarioIndex::new(plan);
     // The import sizes a cluster to be two thirds full, so this leaves no spare capacity.
     let full = |capacity: i64| capacity - capacity / 3;
-    variant(plan, &[topic], |topic, name, table| match topic {
+    modify_assumed(plan, &[topic], |topic, name, table| match topic {
         Topic::Strategy => {
             table.entries.retain(|(key, _)| matches!(key.name.as_str(), "hops" | "hop_nodes"));
-            set_text(table, "name", other_strategy(plan.strategy.name()))
+            set_text(table, "name", alternative_strategy(plan.strategy.name()))
         }
-        Topic::NodeCount | Topic::NodeSize => scale(table, topic, full),
+        Topic::NodeCount | Topic::NodeSize => scale_values(table, topic, full),
         Topic::LoadBalancer if apps.get(name).is_some_and(|app| races_health_checks(&plan.spec.apps[*app])) => {
             set_text(table, "preset", SLOW_CHECK_PRESET)
         }
-        Topic::LoadBalancer => set_text(table, "preset", CUTTING_PRESET),
+        Topic::LoadBalancer => set_text(table, "preset", NO_DRAINING_PRESET),
         Topic::PreStop => set_text(table, "pre_stop", "0s"),
         Topic::Sigterm => set_text(table, "on_sigterm", "exit"),
         Topic::StartUp => {
@@ -74,22 +74,24 @@ pub(super) fn worse(plan: &Scenario, topic: Topic) -> Option<Variant> {
             edit::set(table, "idempotent", Value { kind: ValueKind::Bool(false), ..edit::number(0) });
             set_text(table, "connections", "kept-alive")
         }
-        Topic::RequestRate => scale(table, topic, |rps| rps.saturating_mul(BUSIER)),
+        Topic::RequestRate => scale_values(table, topic, |rps| rps.saturating_mul(REQUEST_RATE_FACTOR)),
     })
 }
 
 /// Replaces the assumed infrastructure of `topics` by infrastructure that is less likely to cause a violation. `None`
 /// if nothing can be replaced.
-pub(super) fn benign(plan: &Scenario, topics: &[Topic]) -> Option<Variant> {
-    variant(plan, topics, |topic, _, table| match topic {
-        Topic::NodeCount | Topic::NodeSize => scale(table, topic, |capacity| capacity.saturating_mul(MORE_CAPACITY)),
+pub(super) fn with_favorable_values(plan: &Scenario, topics: &[Topic]) -> Option<ModifiedScenario> {
+    modify_assumed(plan, topics, |topic, _, table| match topic {
+        Topic::NodeCount | Topic::NodeSize => {
+            scale_values(table, topic, |capacity| capacity.saturating_mul(CAPACITY_FACTOR))
+        }
         Topic::LoadBalancer => {
             let is_known = ["draining", "on_down"].iter().any(|key| table.get(key).is_some());
             if is_known || has_text(table, "preset", NEUTRAL_PRESET) {
                 return false;
             }
             set_text(table, "on_down", "keep");
-            set_text(table, "draining", DRAINING)
+            set_text(table, "draining", AWS_DRAINING_TIMEOUT)
         }
         Topic::Strategy | Topic::PreStop | Topic::Sigterm | Topic::StartUp | Topic::KeepAlive | Topic::RequestRate => {
             false
@@ -100,7 +102,11 @@ pub(super) fn benign(plan: &Scenario, topics: &[Topic]) -> Option<Variant> {
 /// Applies `change`, which returns whether it changed the table, to each workload, client group or node pool that has
 /// an assumed value in `topics`. The variant keeps the identity, the objective and the list of assumed values of
 /// `plan`.
-fn variant(plan: &Scenario, topics: &[Topic], change: impl Fn(Topic, &str, &mut Table) -> bool) -> Option<Variant> {
+fn modify_assumed(
+    plan: &Scenario,
+    topics: &[Topic],
+    change: impl Fn(Topic, &str, &mut Table) -> bool,
+) -> Option<ModifiedScenario> {
     let assumed = |topic: Topic| plan.assumed.iter().filter(move |entry| entry.topic == topic);
     topics.iter().flat_map(|topic| assumed(*topic)).next()?;
     let (mut root, mut changed) = (plan.table.clone(), BTreeSet::new());
@@ -120,7 +126,7 @@ fn variant(plan: &Scenario, topics: &[Topic], change: impl Fn(Topic, &str, &mut 
         varied.assumed.clone_from(&plan.assumed);
         varied
     });
-    Some(Variant { plan: varied, changed })
+    Some(ModifiedScenario { plan: varied, changed })
 }
 
 /// Whether a pod can stop before a load balancer's health checks take its node out of service.
@@ -141,7 +147,7 @@ fn set_text(table: &mut Table, key: &str, text: &str) -> bool {
 }
 
 /// Applies `factor` to the topic's integer values. Returns whether any value changed.
-fn scale(table: &mut Table, topic: Topic, factor: impl Fn(i64) -> i64) -> bool {
+fn scale_values(table: &mut Table, topic: Topic, factor: impl Fn(i64) -> i64) -> bool {
     let mut differs = false;
     for key in topic.keys() {
         if let Some(Value { kind: ValueKind::Integer(number), .. }) = table.get_mut(key) {

@@ -1,26 +1,26 @@
 //! Describes a value that the import assumed, the worse value that was tested, and the result of that test.
 
-use super::variants::{other_strategy, races_health_checks};
+use super::variants::{alternative_strategy, races_health_checks};
 use crate::scenario::Scenario;
 use crate::scenario::assumed::{Assumed, Topic};
 use crate::sim::Outcome;
 use crate::sim::outcome::UpgradeResult;
 
 /// The most names that a sentence lists.
-const NAMES_MAX: usize = 3;
+const MAX_LISTED_NAMES: usize = 3;
 
 /// The workload name in `subject`, which is either a workload or a client group written as `workload/group`.
-pub(super) fn workload(subject: &str) -> &str {
+pub(super) fn workload_name(subject: &str) -> &str {
     subject.split_once('/').map_or(subject, |(workload, _)| workload)
 }
 
 /// The names after their kind, such as "workloads `a` and `b`".
-fn names(kind: &str, all: &[impl AsRef<str>]) -> String {
-    let mut names: Vec<String> = all.iter().map(|name| format!("`{}`", workload(name.as_ref()))).collect();
+fn list_names(kind: &str, all: &[impl AsRef<str>]) -> String {
+    let mut names: Vec<String> = all.iter().map(|name| format!("`{}`", workload_name(name.as_ref()))).collect();
     names.dedup();
-    if names.len() > NAMES_MAX {
-        let more = names.len() - NAMES_MAX;
-        names.truncate(NAMES_MAX);
+    if names.len() > MAX_LISTED_NAMES {
+        let more = names.len() - MAX_LISTED_NAMES;
+        names.truncate(MAX_LISTED_NAMES);
         names.push(format!("{more} more"));
     }
     match names.as_slice() {
@@ -31,21 +31,21 @@ fn names(kind: &str, all: &[impl AsRef<str>]) -> String {
 }
 
 /// The assumed value of the topic's key at `index`, without quotes.
-fn value(assumed: &Assumed, index: usize) -> &str {
+fn assumed_value(assumed: &Assumed, index: usize) -> &str {
     assumed.values.get(index).map_or("", |(_, value)| value.trim_matches('"'))
 }
 
 /// Describes what was assumed about `subjects`. If `is_benign`, a more favorable value was simulated instead of the
 /// scenario's.
-pub(super) fn message(assumed: &Assumed, subjects: &[&String], is_benign: bool) -> String {
+pub(super) fn describe_assumption(assumed: &Assumed, subjects: &[&String], is_benign: bool) -> String {
     let kind = if matches!(assumed.topic, Topic::NodeCount | Topic::NodeSize) { "node pool" } else { "workload" };
-    let (names, first) = (names(kind, subjects), value(assumed, 0));
+    let (names, first) = (list_names(kind, subjects), assumed_value(assumed, 0));
     match assumed.topic {
         Topic::Strategy => format!("The upgrade strategy is `{first}`"),
         Topic::NodeCount if is_benign => format!("The node count of {names} is twice the estimate of {first}"),
         Topic::NodeCount => format!("The node count of {names} is {first}"),
         Topic::NodeSize => {
-            let (twice, memory) = (if is_benign { "twice the estimated " } else { "" }, value(assumed, 1));
+            let (twice, memory) = (if is_benign { "twice the estimated " } else { "" }, assumed_value(assumed, 1));
             format!("Each node of {names} has {twice}{first}m CPU and {memory}Mi memory")
         }
         Topic::LoadBalancer if is_benign => format!("The load balancer of {names} has connection draining enabled"),
@@ -63,9 +63,11 @@ pub(super) fn message(assumed: &Assumed, subjects: &[&String], is_benign: bool) 
 }
 
 /// Describes the worse value that was tested in place of an assumed value, as the start of a sentence.
-pub(super) fn condition(plan: &Scenario, assumed: &Assumed, is_benign: bool) -> String {
+pub(super) fn describe_worse_case(plan: &Scenario, assumed: &Assumed, is_benign: bool) -> String {
     match assumed.topic {
-        Topic::Strategy => return format!("If the upgrade strategy is `{}`", other_strategy(value(assumed, 0))),
+        Topic::Strategy => {
+            return format!("If the upgrade strategy is `{}`", alternative_strategy(assumed_value(assumed, 0)));
+        }
         Topic::NodeCount | Topic::NodeSize if is_benign => "With only the estimated node capacity",
         Topic::NodeCount => "With a third fewer nodes",
         Topic::NodeSize => "With nodes that are a third smaller",
@@ -89,18 +91,18 @@ fn worse_load_balancer(plan: &Scenario, assumed: &Assumed) -> &'static str {
 }
 
 /// What goes wrong in a run that does not hold, as the end of a sentence.
-pub(super) fn harm(outcome: &Outcome, affected: &[String]) -> String {
+pub(super) fn describe_harm(outcome: &Outcome, affected: &[String]) -> String {
     match (outcome.upgrade.result, affected, outcome.reasons.first()) {
         (UpgradeResult::Failed | UpgradeResult::Stalled | UpgradeResult::Horizon, ..) => {
             "the upgrade does not complete".to_owned()
         }
         (UpgradeResult::Completed, [], Some(reason)) => format!("the upgrade fails the `{}` check", reason.law),
-        (UpgradeResult::Completed, ..) => format!("{} can drop requests", names("workload", affected)),
+        (UpgradeResult::Completed, ..) => format!("{} can drop requests", list_names("workload", affected)),
     }
 }
 
 /// The command-line option that sets the real value for `subject`.
-pub(super) fn option(topic: Topic, subject: &str) -> String {
+pub(super) fn override_option(topic: Topic, subject: &str) -> String {
     let clients = || subject.replacen('/', ".traffic.", 1);
     match topic {
         Topic::Strategy => "--strategy NAME".to_owned(),

@@ -22,21 +22,22 @@ pub static FORMAT: Format = Format {
 };
 
 /// The process ids that group the upgrade's tracks and the cluster's tracks.
-const PLAN: u32 = 1;
-const CLUSTER: u32 = 2;
+const UPGRADE_PID: u32 = 1;
+const CLUSTER_PID: u32 = 2;
 
 fn render(found: Found<'_>, _: Origin<'_>) -> Option<String> {
     let Found::Run(outcome, trace) = found else { return None };
-    let mut events = vec![named(PLAN, &outcome.strategy), named(CLUSTER, "cluster")];
-    events.extend(steps(outcome));
+    let mut events =
+        vec![process_name_event(UPGRADE_PID, &outcome.strategy), process_name_event(CLUSTER_PID, "cluster")];
+    events.extend(phase_events(outcome));
     if let Some(trace) = trace {
-        events.extend(counters(trace));
-        events.extend(marks(trace));
+        events.extend(counter_events(trace));
+        events.extend(instant_events(trace));
     }
     Some(json::render(&json!({ "displayTimeUnit": "ms", "traceEvents": events })))
 }
 
-fn named(process: u32, name: &str) -> Json {
+fn process_name_event(process: u32, name: &str) -> Json {
     json!({ "ph": "M", "name": "process_name", "pid": process, "tid": 0, "args": { "name": name } })
 }
 
@@ -45,7 +46,7 @@ fn micros(seconds: f64) -> i64 {
 }
 
 /// One track for each node or node group, with one slice for each upgrade phase.
-fn steps(outcome: &Outcome) -> Vec<Json> {
+fn phase_events(outcome: &Outcome) -> Vec<Json> {
     let mut units: Vec<&str> = Vec::new();
     let mut events = Vec::new();
     for step in &outcome.upgrade.steps {
@@ -53,34 +54,42 @@ fn steps(outcome: &Outcome) -> Vec<Json> {
             units.push(&step.unit);
             let row = units.len();
             events.push(json!({
-                "ph": "M", "name": "thread_name", "pid": PLAN, "tid": row, "args": { "name": step.unit },
+                "ph": "M", "name": "thread_name", "pid": UPGRADE_PID, "tid": row, "args": { "name": step.unit },
             }));
             row - 1
         });
         let (start, end) = (micros(step.start_s), micros(step.end_s.unwrap_or(outcome.sim_seconds)));
         events.push(json!({
-            "ph": "X", "name": step.phase, "pid": PLAN, "tid": row + 1, "ts": start, "dur": end - start,
+            "ph": "X", "name": step.phase, "pid": UPGRADE_PID, "tid": row + 1, "ts": start, "dur": end - start,
         }));
     }
     events
 }
 
-fn counters(trace: &Trace) -> Vec<Json> {
-    let counter = |name: &str, at: f64, value: Json| json!({ "ph": "C", "name": name, "pid": CLUSTER, "tid": 0, "ts": micros(at), "args": { "value": value } });
+fn counter_events(trace: &Trace) -> Vec<Json> {
+    let counter = |name: &str, at: f64, value: Json| {
+        json!({
+            "ph": "C", "name": name, "pid": CLUSTER_PID, "tid": 0, "ts": micros(at), "args": { "value": value }
+        })
+    };
     let mut events = Vec::new();
-    for app in series::ready(trace, 0.0) {
+    for app in series::ready_pods(trace, 0.0) {
         events.extend(
             app.steps.iter().map(|(at, ready)| counter(&format!("ready pods: {}", app.app), *at, json!(ready))),
         );
     }
     events.extend(
-        series::etcd_margin(trace).iter().map(|(at, margin)| counter("etcd failure tolerance", *at, json!(margin))),
+        series::etcd_tolerance(trace).iter().map(|(at, margin)| counter("etcd failure tolerance", *at, json!(margin))),
     );
     events
 }
 
-fn marks(trace: &Trace) -> Vec<Json> {
-    let mark = |name: String, at: f64| json!({ "ph": "i", "s": "g", "name": name, "pid": CLUSTER, "tid": 0, "ts": micros(at) });
+fn instant_events(trace: &Trace) -> Vec<Json> {
+    let mark = |name: String, at: f64| {
+        json!({
+            "ph": "i", "s": "g", "name": name, "pid": CLUSTER_PID, "tid": 0, "ts": micros(at)
+        })
+    };
     let of = |record: &crate::observe::trace::Record| {
         let at = record.at.secs_f64();
         let fault = |fault: crate::world::ids::FaultId| trace.names.faults.get(fault.0 as usize).cloned();

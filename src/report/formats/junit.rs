@@ -23,8 +23,8 @@ pub static FORMAT: Format = Format {
 
 fn render(found: Found<'_>, origin: Origin<'_>) -> Option<String> {
     let (name, cases) = match found {
-        Found::Run(outcome, _) => (&outcome.scenario.name, run(outcome)),
-        Found::Proof(proof) => (&proof.scenario.name, proven(proof)),
+        Found::Run(outcome, _) => (&outcome.scenario.name, run_cases(outcome)),
+        Found::Proof(proof) => (&proof.scenario.name, proof_cases(proof)),
     };
     let mut suite = TestSuite::new(name.as_str());
     suite.add_test_cases(cases);
@@ -37,14 +37,14 @@ fn render(found: Found<'_>, origin: Origin<'_>) -> Option<String> {
         Found::Proof(proof) => (&proof.findings, &[][..]),
     };
     if !(findings.is_empty() && safe.is_empty()) {
-        report.add_test_suite(workloads(name, findings, safe));
+        report.add_test_suite(workload_suite(name, findings, safe));
     }
     report.to_string().ok()
 }
 
 /// A failed test case for each finding, a skipped case if the finding is accepted, and a passed case for each safe
 /// workload.
-fn workloads(scenario: &str, findings: &[Finding], safe: &[ObjectName]) -> TestSuite {
+fn workload_suite(scenario: &str, findings: &[Finding], safe: &[ObjectName]) -> TestSuite {
     let case = |object: &ObjectName, status| {
         let mut case = TestCase::new(object.to_string(), status);
         case.set_classname(format!("{scenario}.workloads"));
@@ -52,7 +52,8 @@ fn workloads(scenario: &str, findings: &[Finding], safe: &[ObjectName]) -> TestS
     };
     let failed = findings.iter().map(|finding| {
         let location = finding.location.iter().cloned();
-        let parts = location.chain([finding.description(), format!("Fix: {}.", finding.fix), chain(&finding.chain)]);
+        let parts =
+            location.chain([finding.description(), format!("Fix: {}.", finding.fix), chain_text(&finding.chain)]);
         let mut status = match finding.accepted {
             true => TestCaseStatus::skipped(),
             false => TestCaseStatus::non_success(NonSuccessKind::Failure),
@@ -66,7 +67,7 @@ fn workloads(scenario: &str, findings: &[Finding], safe: &[ObjectName]) -> TestS
     suite
 }
 
-fn run(outcome: &Outcome) -> Vec<TestCase> {
+fn run_cases(outcome: &Outcome) -> Vec<TestCase> {
     let class = format!("{}.seed-{}", outcome.scenario.name, outcome.seed);
     let mut names: Vec<&str> = laws::CATALOG.iter().map(laws::Law::name).collect();
     // Also add the reasons that are not invariants, such as a simulation limit.
@@ -75,24 +76,24 @@ fn run(outcome: &Outcome) -> Vec<TestCase> {
     let case = |name: &str| {
         let broken: Vec<&Reason> = outcome.reasons.iter().filter(|reason| reason.law == name).collect();
         let messages: Vec<&str> = broken.iter().map(|reason| reason.message.as_str()).collect();
-        let causes = broken.iter().map(|reason| chain(&reason.cause));
-        let causes: Vec<String> = causes.chain(next(&hints(outcome))).collect();
-        let mut case = TestCase::new(name, status(&messages.join("; "), &causes.join("\n\n")));
+        let causes = broken.iter().map(|reason| chain_text(&reason.cause));
+        let causes: Vec<String> = causes.chain(next_steps_text(&hints(outcome))).collect();
+        let mut case = TestCase::new(name, case_status(&messages.join("; "), &causes.join("\n\n")));
         case.set_classname(class.as_str());
         case
     };
     names.into_iter().map(case).collect()
 }
 
-fn proven(proof: &Proof) -> Vec<TestCase> {
+fn proof_cases(proof: &Proof) -> Vec<TestCase> {
     let class = format!("{}.proof", proof.scenario.name);
     let stage = |stage: &crate::prove::report::Stage| {
         let name = format!("{} faults, {}", stage.faults, stage.method.name());
         let refuted = if stage.tally.refuted > 0 { proof.finding.as_str() } else { "" };
         let found = proof.counterexample.as_ref().filter(|found| found.faults == stage.faults as usize);
-        let causes = found.map(|found| chain(&[&found.plans_own.faults[..], &found.plans_own.chain].concat()));
-        let causes: Vec<String> = causes.into_iter().chain(next(&proof.next)).collect();
-        let mut case = TestCase::new(name, status(refuted, &causes.join("\n\n")));
+        let causes = found.map(|found| chain_text(&[&found.plans_own.faults[..], &found.plans_own.chain].concat()));
+        let causes: Vec<String> = causes.into_iter().chain(next_steps_text(&proof.next)).collect();
+        let mut case = TestCase::new(name, case_status(refuted, &causes.join("\n\n")));
         case.set_classname(class.as_str());
         case
     };
@@ -108,17 +109,17 @@ fn proven(proof: &Proof) -> Vec<TestCase> {
 }
 
 /// Formats a causal chain with one event on each line.
-fn chain(cause: &[String]) -> String {
+fn chain_text(cause: &[String]) -> String {
     cause.iter().map(|line| timed(line)).collect::<Vec<_>>().join("\n")
 }
 
 /// The "Next steps" paragraph of a failure description, if there are any steps.
-fn next(all: &[String]) -> Option<String> {
+fn next_steps_text(all: &[String]) -> Option<String> {
     (!all.is_empty()).then(|| format!("Next steps:\n{}", all.join("\n")))
 }
 
 /// A failure with this message, or a success if the message is empty.
-fn status(message: &str, cause: &str) -> TestCaseStatus {
+fn case_status(message: &str, cause: &str) -> TestCaseStatus {
     if message.is_empty() {
         return TestCaseStatus::success();
     }

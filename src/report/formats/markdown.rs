@@ -27,8 +27,8 @@ const REASONS_MAX: usize = 5;
 
 fn render(found: Found<'_>, origin: Origin<'_>) -> Option<String> {
     let mut lines = match found {
-        Found::Run(outcome, _) => run(outcome),
-        Found::Proof(proof) => proven(proof),
+        Found::Run(outcome, _) => run_lines(outcome),
+        Found::Proof(proof) => proof_lines(proof),
     };
     lines.extend([String::new(), "Reproduce:".to_owned(), String::new()]);
     lines.push(format!("    {}", escaped(origin.command)));
@@ -41,51 +41,52 @@ fn headline(verdict: Verdict, name: &str) -> String {
         Verdict::Refuted => "❌ refuted",
         Verdict::Undecided => "❔ undecided",
     };
-    format!("### {}: {word}", text(name))
+    format!("### {}: {word}", escape_md(name))
 }
 
-fn run(outcome: &Outcome) -> Vec<String> {
+fn run_lines(outcome: &Outcome) -> Vec<String> {
     let requests = &outcome.requests;
     let mut lines = vec![headline(outcome.verdict, &outcome.scenario.name), String::new()];
-    lines.extend(findings(&outcome.findings, finding_list::tally(outcome)));
+    lines.extend(findings_table(&outcome.findings, finding_list::workload_tally(outcome)));
     lines.extend(["| | |".to_owned(), "|---|---|".to_owned()]);
     let mut row = |key: &str, value: String| lines.push(format!("| {key} | {value} |"));
-    row("Strategy", text(&outcome.strategy));
-    row("Upgrade", format!("{} after {}", word(outcome.upgrade.result), length(outcome.upgrade.seconds)));
+    row("Strategy", escape_md(&outcome.strategy));
+    row("Upgrade", format!("{} after {}", result_label(outcome.upgrade.result), length(outcome.upgrade.seconds)));
     row("Requests", format!("{} sent, {} lost", count(requests.sent), count(requests.lost)));
     row("Time at risk of dropping requests", length(requests.exposed_s));
     row("Seed", outcome.seed.to_string());
     for (cause, lost) in &requests.by_cause {
-        row(&format!("Lost: {}", text(cause)), count(*lost));
+        row(&format!("Lost: {}", escape_md(cause)), count(*lost));
     }
-    lines.extend(scope(&outcome.caveats, outcome.verdict));
-    let reasons = reasons::simulated(outcome);
+    lines.extend(caveat_lines(&outcome.caveats, outcome.verdict));
+    let reasons = reasons::simulated_reasons(outcome);
     if !reasons.is_empty() {
         lines.push(String::new());
     }
     let told = |reason: &crate::sim::outcome::Reason| {
-        let head = format!("- **{}** at {}: {}", text(&reason.law), instant(reason.at_s), text(&reason.message));
-        [vec![head], if outcome.findings.is_empty() { chain(&reason.cause) } else { Vec::new() }].concat()
+        let head =
+            format!("- **{}** at {}: {}", escape_md(&reason.law), instant(reason.at_s), escape_md(&reason.message));
+        [vec![head], if outcome.findings.is_empty() { chain_lines(&reason.cause) } else { Vec::new() }].concat()
     };
     lines.extend(reasons.iter().take(REASONS_MAX).flat_map(told));
     if let Some(more) = reasons.len().checked_sub(REASONS_MAX).filter(|more| *more > 0) {
         lines.push(format!("- and {more} more"));
     }
-    lines.extend(next(&hints(outcome)));
+    lines.extend(next_steps_lines(&hints(outcome)));
     lines
 }
 
 /// The findings as a table, followed by an empty line.
-fn findings(all: &[Finding], tally: Option<String>) -> Vec<String> {
+fn findings_table(all: &[Finding], tally: Option<String>) -> Vec<String> {
     if all.is_empty() {
         return Vec::new();
     }
     let row = |finding: &Finding| {
         let severity = if finding.accepted { "accepted" } else { finding.severity.name() };
-        let location = finding.location.as_ref().map_or(String::new(), |at| format!("<br>{}", text(at)));
+        let location = finding.location.as_ref().map_or(String::new(), |at| format!("<br>{}", escape_md(at)));
         let [object, problem, cause, fix] =
             [&finding.object.to_string(), &finding.problem, &finding.description(), &finding.fix]
-                .map(|cell| text(cell));
+                .map(|cell| escape_md(cell));
         format!("| {severity} | **{object}**{location} | {problem} | {cause} | {fix} |")
     };
     let mut lines: Vec<String> = tally.into_iter().flat_map(|tally| [format!("{tally}."), String::new()]).collect();
@@ -99,20 +100,20 @@ fn findings(all: &[Finding], tally: Option<String>) -> Vec<String> {
 }
 
 /// The unsimulated input and assumed values as a list, after an empty line.
-fn scope(caveats: &Caveats, verdict: Verdict) -> Vec<String> {
+fn caveat_lines(caveats: &Caveats, verdict: Verdict) -> Vec<String> {
     let paragraphs = caveats::paragraphs(caveats, verdict);
-    let items = paragraphs.iter().map(|(label, paragraph)| format!("- **{label}**: {}", text(paragraph)));
+    let items = paragraphs.iter().map(|(label, paragraph)| format!("- **{label}**: {}", escape_md(paragraph)));
     paragraphs.first().map(|_| String::new()).into_iter().chain(items).collect()
 }
 
 /// Formats a causal chain as a nested numbered list.
-fn chain(cause: &[String]) -> Vec<String> {
-    cause.iter().map(|line| format!("  1. {}", text(&timed(line.trim_start())))).collect()
+fn chain_lines(cause: &[String]) -> Vec<String> {
+    cause.iter().map(|line| format!("  1. {}", escape_md(&timed(line.trim_start())))).collect()
 }
 
 /// The "Next steps" list, or nothing if there are no steps.
-fn next(all: &[String]) -> Vec<String> {
-    let lines = all.iter().map(|next| format!("- {}", text(next)));
+fn next_steps_lines(all: &[String]) -> Vec<String> {
+    let lines = all.iter().map(|next| format!("- {}", escape_md(next)));
     if all.is_empty() {
         Vec::new()
     } else {
@@ -120,7 +121,7 @@ fn next(all: &[String]) -> Vec<String> {
     }
 }
 
-fn word(result: crate::sim::outcome::UpgradeResult) -> &'static str {
+fn result_label(result: crate::sim::outcome::UpgradeResult) -> &'static str {
     use crate::sim::outcome::UpgradeResult;
     match result {
         UpgradeResult::Completed => "completed",
@@ -130,47 +131,56 @@ fn word(result: crate::sim::outcome::UpgradeResult) -> &'static str {
     }
 }
 
-fn proven(proof: &Proof) -> Vec<String> {
-    let mut lines = vec![headline(proof.verdict, &proof.scenario.name), String::new(), text(&proof.finding)];
-    lines.extend(risks(proof));
+fn proof_lines(proof: &Proof) -> Vec<String> {
+    let mut lines = vec![headline(proof.verdict, &proof.scenario.name), String::new(), escape_md(&proof.finding)];
+    lines.extend(risk_lines(proof));
     lines.push(String::new());
-    lines.extend(findings(&proof.findings, None));
+    lines.extend(findings_table(&proof.findings, None));
     lines.extend(["| faults injected | method | runs | failed runs |".to_owned(), "|--:|---|--:|--:|".to_owned()]);
     lines.extend(proof.stages.iter().map(|stage| {
         let (faults, tally) = (stage.faults, &stage.tally);
         format!("| {faults} | {} | {} | {} |", stage.method.name(), count(tally.runs), count(tally.refuted))
     }));
-    lines.extend(proof.undecided.iter().map(|why| format!("- {}", text(why))));
-    lines.extend(scope(&proof.caveats, proof.verdict));
+    lines.extend(proof.undecided.iter().map(|why| format!("- {}", escape_md(why))));
+    lines.extend(caveat_lines(&proof.caveats, proof.verdict));
     if let Some(found) = &proof.counterexample {
-        lines
-            .extend([String::new(), format!("- **{}** violated with seed {}", text(&found.law), found.plans_own.seed)]);
-        lines.extend(found.plans_own.faults.iter().map(|fault| format!("  - fault: {}", text(fault))));
-        lines.extend(chain(&found.plans_own.chain));
+        lines.extend([
+            String::new(),
+            format!("- **{}** violated with seed {}", escape_md(&found.law), found.plans_own.seed),
+        ]);
+        lines.extend(found.plans_own.faults.iter().map(|fault| format!("  - fault: {}", escape_md(fault))));
+        lines.extend(chain_lines(&found.plans_own.chain));
     }
-    lines.extend(next(&proof.next));
+    lines.extend(next_steps_lines(&proof.next));
     lines
 }
 
 /// A proof's verdict for each number of faults and its flaws and residual risks (avoidable and unavoidable harm from
 /// faults), after an empty line.
-fn risks(proof: &Proof) -> Vec<String> {
-    let item = |label: &str, body: &str| format!("- **{label}**: {}", text(body));
+fn risk_lines(proof: &Proof) -> Vec<String> {
+    let item = |label: &str, body: &str| format!("- **{label}**: {}", escape_md(body));
     let mut lines = vec![String::new()];
-    lines.extend(proof.levels.iter().map(|level| item(&risk_text::faults(level.faults), &risk_text::answer(level))));
-    lines.extend(risk_text::reduction(proof).map(|note| item("Scope", &note)));
+    lines.extend(
+        proof
+            .levels
+            .iter()
+            .map(|level| item(&risk_text::fault_count_label(level.faults), &risk_text::level_summary(level))),
+    );
+    lines.extend(risk_text::reduction_note(proof).map(|note| item("Scope", &note)));
     for (label, risks) in [("Flaw", &proof.risks.flaws), ("Residual risk", &proof.risks.residual_risks)] {
         for risk in risks {
             lines.push(item(label, &risk.title));
-            lines.extend(risk_text::details(risk).iter().map(|(label, body)| format!("  - {label}: {}", text(body))));
+            lines.extend(
+                risk_text::details(risk).iter().map(|(label, body)| format!("  - {label}: {}", escape_md(body))),
+            );
         }
     }
-    lines.extend(risk_text::assumption(proof).map(|note| item("Scope", &note)));
+    lines.extend(risk_text::failure_rate_note(proof).map(|note| item("Scope", &note)));
     lines
 }
 
 /// Escapes text so that Markdown does not treat any of it as markup, a link, a mention or the end of a table cell.
-pub(in crate::report) fn text(text: &str) -> String {
+pub(in crate::report) fn escape_md(text: &str) -> String {
     let mut safe = String::new();
     for c in escaped(text).chars() {
         match c {

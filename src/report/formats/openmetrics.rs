@@ -20,67 +20,76 @@ pub static FORMAT: Format = Format {
 
 fn render(found: Found<'_>, _: Origin<'_>) -> Option<String> {
     let Found::Run(outcome, trace) = found else { return None };
-    let mut page = Page::default();
+    let mut page = MetricsWriter::default();
     let end = outcome.sim_seconds;
-    page.family("rollproof_requests", "counter", "Requests sent.");
+    page.write_family("rollproof_requests", "counter", "Requests sent.");
     for (client, share) in &outcome.requests.by_client {
-        page.sample("rollproof_requests_total", &[("client", client)], share.sent as f64, end);
+        page.write_sample("rollproof_requests_total", &[("client", client)], share.sent as f64, end);
     }
-    page.family("rollproof_requests_lost", "counter", "Requests lost, by cause.");
+    page.write_family("rollproof_requests_lost", "counter", "Requests lost, by cause.");
     for (client, share) in &outcome.requests.by_client {
         for (cause, lost) in &share.by_cause {
-            page.sample("rollproof_requests_lost_total", &[("client", client), ("cause", cause)], *lost as f64, end);
+            page.write_sample(
+                "rollproof_requests_lost_total",
+                &[("client", client), ("cause", cause)],
+                *lost as f64,
+                end,
+            );
         }
     }
-    page.family("rollproof_exposed_seconds", "gauge", "Time during which requests were at risk of being dropped.");
+    page.write_family(
+        "rollproof_exposed_seconds",
+        "gauge",
+        "Time during which requests were at risk of being dropped.",
+    );
     for (client, share) in &outcome.requests.by_client {
-        page.sample("rollproof_exposed_seconds", &[("client", client)], share.exposed_s, end);
+        page.write_sample("rollproof_exposed_seconds", &[("client", client)], share.exposed_s, end);
     }
-    page.family("rollproof_upgrade_seconds", "gauge", "Duration of the upgrade.");
-    page.sample("rollproof_upgrade_seconds", &[("strategy", &outcome.strategy)], outcome.upgrade.seconds, end);
+    page.write_family("rollproof_upgrade_seconds", "gauge", "Duration of the upgrade.");
+    page.write_sample("rollproof_upgrade_seconds", &[("strategy", &outcome.strategy)], outcome.upgrade.seconds, end);
     if let Some(trace) = trace {
-        page.family("rollproof_ready_pods", "gauge", "Pods that are Ready and not terminating.");
-        for app in series::ready(trace, 0.0) {
-            page.series("rollproof_ready_pods", &[("app", &app.app)], &app.steps);
+        page.write_family("rollproof_ready_pods", "gauge", "Pods that are Ready and not terminating.");
+        for app in series::ready_pods(trace, 0.0) {
+            page.write_series("rollproof_ready_pods", &[("app", &app.app)], &app.steps);
         }
-        page.family(
+        page.write_family(
             "rollproof_etcd_spare_members",
             "gauge",
             "etcd failure tolerance: voting members up beyond quorum. Negative when quorum is lost.",
         );
-        page.series("rollproof_etcd_spare_members", &[], &series::etcd_margin(trace));
+        page.write_series("rollproof_etcd_spare_members", &[], &series::etcd_tolerance(trace));
     }
     page.text.push_str("# EOF\n");
     Some(page.text)
 }
 
 #[derive(Default)]
-struct Page {
+struct MetricsWriter {
     text: String,
 }
 
-impl Page {
-    fn family(&mut self, name: &str, kind: &str, help: &str) {
+impl MetricsWriter {
+    fn write_family(&mut self, name: &str, kind: &str, help: &str) {
         let _ = writeln!(self.text, "# TYPE {name} {kind}\n# HELP {name} {help}");
     }
-    fn sample(&mut self, name: &str, labels: &[(&str, &str)], value: f64, at: f64) {
-        let label = |(key, value): &(&str, &str)| format!("{key}=\"{}\"", label_value(value));
+    fn write_sample(&mut self, name: &str, labels: &[(&str, &str)], value: f64, at: f64) {
+        let label = |(key, value): &(&str, &str)| format!("{key}=\"{}\"", escape_label_value(value));
         let labels: Vec<String> = labels.iter().map(label).collect();
         let braces = if labels.is_empty() { String::new() } else { format!("{{{}}}", labels.join(",")) };
         let _ = writeln!(self.text, "{name}{braces} {value} {at:.3}");
     }
     /// Writes only the last value of each millisecond, because the timestamps of a series must increase.
-    fn series(&mut self, name: &str, labels: &[(&str, &str)], steps: &[(f64, i64)]) {
+    fn write_series(&mut self, name: &str, labels: &[(&str, &str)], steps: &[(f64, i64)]) {
         let millis = |at: f64| (at * 1000.0).round() as i64;
         for (place, (at, value)) in steps.iter().enumerate() {
             if steps.get(place + 1).is_none_or(|(next, _)| millis(*next) > millis(*at)) {
-                self.sample(name, labels, *value as f64, *at);
+                self.write_sample(name, labels, *value as f64, *at);
             }
         }
     }
 }
 
 /// Escapes control characters in a label value, and then the characters that OpenMetrics reserves.
-fn label_value(value: &str) -> String {
+fn escape_label_value(value: &str) -> String {
     escaped(value).replace('\\', "\\\\").replace('"', "\\\"")
 }

@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
 
-use super::super::clients::{self, Clients};
+use super::super::api_clients::{self, ClientSeries};
 use super::super::palette::PHASES;
 use super::super::series;
-use super::events::is_of_etcd;
+use super::events::is_etcd_event;
 use crate::base::{ColdSort, Id};
 use crate::observe::trace::{Record, Trace};
 use crate::world::ids::{AppId, NodeId, PodId};
@@ -18,7 +18,7 @@ use crate::world::store::{Endpoint, NodeReady};
 use crate::world::tables::watch::ClientKind;
 
 /// The maximum number of samples in a run for counts and other frequently changing values.
-const CROWD_TOLD: f64 = 2_000.0;
+const SAMPLES_MAX: f64 = 2_000.0;
 
 /// Pod lifecycle states. The numbers must match the script.
 const PENDING: u8 = 1;
@@ -32,49 +32,51 @@ const SILENT: u8 = 8;
 const GONE: u8 = 9;
 
 /// Rounds a time in seconds to microseconds.
-pub(super) fn seconds(at: f64) -> f64 {
+pub(super) fn round_time(at: f64) -> f64 {
     (at * 1e6).round() / 1e6
 }
 
 /// The index of an upgrade phase in the page's list of phases.
-pub(super) fn phase_place(phase: StepPhase) -> usize {
+pub(super) fn phase_index(phase: StepPhase) -> usize {
     PHASES.iter().position(|one| *one == phase).unwrap_or_default()
 }
 
 /// The index of a cause of request loss in the page's list of causes.
-fn loss_place(loss: Loss) -> usize {
+fn loss_index(loss: Loss) -> usize {
     Loss::ALL.iter().position(|one| *one == loss).unwrap_or_default()
 }
 
 /// All changes in time order. `detail` includes individual pods, and `etcd` includes etcd members.
 pub(super) fn all(trace: &Trace, detail: bool, etcd: bool) -> Vec<Json> {
-    let mut phases = Phases::default();
-    let mut crowd = Crowd::new(trace);
+    let mut phases = OpenPhases::default();
+    let mut crowd = ReadyPodCounts::new(trace);
     let mut changes = Vec::new();
-    let seen = |fact: &Fact| etcd || !is_of_etcd(fact);
+    let seen = |fact: &Fact| etcd || !is_etcd_event(fact);
     for (place, record) in trace.records.iter().enumerate().filter(|(_, record)| seen(&record.fact)) {
-        let at = seconds(record.at.secs_f64());
-        let told = phases.change(at, record).or_else(|| of_machine(at, &record.fact, trace));
+        let at = round_time(record.at.secs_f64());
+        let told = phases.change(at, record).or_else(|| node_change(at, &record.fact, trace));
         if detail {
-            changes.extend(of_proxy(at, &record.fact, trace.behind.get(&(place as u32)).copied()));
+            changes.extend(proxy_change(at, &record.fact, trace.behind.get(&(place as u32)).copied()));
         }
-        changes
-            .extend(told.or_else(|| of_control_plane(at, &record.fact)).or_else(|| of_users(at, &record.fact, detail)));
+        changes.extend(
+            told.or_else(|| control_plane_change(at, &record.fact))
+                .or_else(|| traffic_change(at, &record.fact, detail)),
+        );
         match detail {
-            true => changes.extend(of_pod(at, &record.fact)),
-            false => crowd.hear(at, &record.fact, &mut changes),
+            true => changes.extend(pod_change(at, &record.fact)),
+            false => crowd.observe(at, &record.fact, &mut changes),
         }
     }
-    crowd.tell(seconds(trace.end.secs_f64()), &mut changes);
-    changes.extend(clients(trace));
-    changes.extend(if etcd { logs(trace) } else { Vec::new() });
+    crowd.flush(round_time(trace.end.secs_f64()), &mut changes);
+    changes.extend(api_client_changes(trace));
+    changes.extend(if etcd { raft_log_changes(trace) } else { Vec::new() });
     let moment = |change: &Json| change[0].as_f64().unwrap_or_default();
     changes.cold_sort_by(|one, other| moment(one).total_cmp(&moment(other)));
     changes
 }
 
 /// The change, if any, in a node's kube-proxy rules or in the API connection of its kubelet or kube-proxy.
-fn of_proxy(at: f64, fact: &Fact, behind: Option<u32>) -> Option<Json> {
+fn proxy_change(at: f64, fact: &Fact, behind: Option<u32>) -> Option<Json> {
     let cut = |node: NodeId, bit: u8, served: bool| json!([at, "cut", node.0, bit, u8::from(!served)]);
     Some(match *fact {
         Fact::RulesProgrammed { node, app } => json!([at, "rules", node.0, app.0, behind.unwrap_or_default()]),
@@ -84,11 +86,11 @@ fn of_proxy(at: f64, fact: &Fact, behind: Option<u32>) -> Option<Json> {
     })
 }
 
-/// Downsamples a long series by keeping only the last value in each of `CROWD_TOLD` equal intervals of the run.
-fn thinned<T>(steps: Vec<(f64, T)>, trace: &Trace) -> Vec<(f64, T)> {
-    let every = trace.end.secs_f64() / CROWD_TOLD;
+/// Downsamples a long series by keeping only the last value in each of `SAMPLES_MAX` equal intervals of the run.
+fn downsample<T>(steps: Vec<(f64, T)>, trace: &Trace) -> Vec<(f64, T)> {
+    let every = trace.end.secs_f64() / SAMPLES_MAX;
     let mut kept: Vec<(f64, T)> = Vec::new();
-    let many = steps.len() as f64 > CROWD_TOLD;
+    let many = steps.len() as f64 > SAMPLES_MAX;
     for (at, value) in steps {
         match kept.last_mut() {
             Some(last) if many && (at / every).floor() == (last.0 / every).floor() => *last = (at, value),
@@ -99,22 +101,22 @@ fn thinned<T>(steps: Vec<(f64, T)>, trace: &Trace) -> Vec<(f64, T)> {
 }
 
 /// Changes in how many API clients of each kind are connected.
-fn clients(trace: &Trace) -> Vec<Json> {
-    let told = |kind: Clients| {
+fn api_client_changes(trace: &Trace) -> Vec<Json> {
+    let told = |kind: ClientSeries| {
         let name = kind.name;
-        let steps = thinned(kind.steps, trace).into_iter();
-        steps.map(move |(at, is)| json!([seconds(at), "clients", name, is.served, is.all]))
+        let steps = downsample(kind.steps, trace).into_iter();
+        steps.map(move |(at, is)| json!([round_time(at), "clients", name, is.served, is.all]))
     };
-    clients::over_time(trace).into_iter().flat_map(told).collect()
+    api_clients::over_time(trace).into_iter().flat_map(told).collect()
 }
 
 /// Changes in the Raft logs of the etcd members.
-fn logs(trace: &Trace) -> Vec<Json> {
+fn raft_log_changes(trace: &Trace) -> Vec<Json> {
     let steps: Vec<_> = trace.logs.iter().map(|(at, logs)| (at.secs_f64(), logs)).collect();
-    thinned(steps, trace).into_iter().map(|(at, logs)| json!([seconds(at), "logs", logs])).collect()
+    downsample(steps, trace).into_iter().map(|(at, logs)| json!([round_time(at), "logs", logs])).collect()
 }
 
-fn of_machine(at: f64, fact: &Fact, trace: &Trace) -> Option<Json> {
+fn node_change(at: f64, fact: &Fact, trace: &Trace) -> Option<Json> {
     Some(match *fact {
         Fact::MachineLaunched { node } => json!([at, "power", node.0, 2]),
         Fact::MachineUp { node } => json!([at, "power", node.0, 3]),
@@ -137,7 +139,7 @@ fn of_machine(at: f64, fact: &Fact, trace: &Trace) -> Option<Json> {
     })
 }
 
-fn of_control_plane(at: f64, fact: &Fact) -> Option<Json> {
+fn control_plane_change(at: f64, fact: &Fact) -> Option<Json> {
     Some(match *fact {
         Fact::MemberStarted { member } => json!([at, "member", member.0, 1]),
         Fact::MemberStopped { member } => json!([at, "member", member.0, 0]),
@@ -153,19 +155,19 @@ fn of_control_plane(at: f64, fact: &Fact) -> Option<Json> {
     })
 }
 
-fn of_users(at: f64, fact: &Fact, detail: bool) -> Option<Json> {
+fn traffic_change(at: f64, fact: &Fact, detail: bool) -> Option<Json> {
     let named = |pod: Option<PodId>| pod.filter(|_| detail).map_or(-1, |pod| i64::from(pod.0));
     Some(match *fact {
         Fact::RequestsLost { group, pod, loss, count, .. } => {
-            json!([at, "lost", group.0, named(pod), loss_place(loss), count])
+            json!([at, "lost", group.0, named(pod), loss_index(loss), count])
         }
-        Fact::ExposureBegan { group, pod, loss } => json!([at, "exposed", group.0, named(pod), loss_place(loss), 1]),
-        Fact::ExposureEnded { group, pod, loss } => json!([at, "exposed", group.0, named(pod), loss_place(loss), 0]),
+        Fact::ExposureBegan { group, pod, loss } => json!([at, "exposed", group.0, named(pod), loss_index(loss), 1]),
+        Fact::ExposureEnded { group, pod, loss } => json!([at, "exposed", group.0, named(pod), loss_index(loss), 0]),
         _ => return None,
     })
 }
 
-fn of_pod(at: f64, fact: &Fact) -> Option<Json> {
+fn pod_change(at: f64, fact: &Fact) -> Option<Json> {
     let (pod, is) = match *fact {
         Fact::PodCreated { pod } => (pod, PENDING),
         Fact::PodBound { pod, .. } => (pod, BOUND),
@@ -191,11 +193,11 @@ fn of_pod(at: f64, fact: &Fact) -> Option<Json> {
 
 /// Tracks the open upgrade phases of each node or group. The page shows the one that started last.
 #[derive(Default)]
-struct Phases {
+struct OpenPhases {
     open: BTreeMap<Unit, Vec<StepPhase>>,
 }
 
-impl Phases {
+impl OpenPhases {
     fn change(&mut self, at: f64, record: &Record) -> Option<Json> {
         let unit = match record.fact {
             Fact::StepBegan { unit, phase, .. } => {
@@ -209,7 +211,7 @@ impl Phases {
             _ => return None,
         };
         let shown = self.open.get(&unit).and_then(|open| open.last());
-        let shown = shown.map_or(-1, |phase| phase_place(*phase) as i64);
+        let shown = shown.map_or(-1, |phase| phase_index(*phase) as i64);
         Some(match unit {
             Unit::Node(node) => json!([at, "phase", node.0, shown]),
             Unit::Pool(pool) => json!([at, "phase", -1, shown, format!("pool {}", pool.0 + 1)]),
@@ -220,7 +222,7 @@ impl Phases {
 }
 
 /// Counts ready pods by node and by workload, for runs with too many pods to show individually.
-struct Crowd<'a> {
+struct ReadyPodCounts<'a> {
     trace: &'a Trace,
     ready: Vec<bool>,
     on_node: BTreeMap<NodeId, i64>,
@@ -232,38 +234,38 @@ struct Crowd<'a> {
     since: f64,
 }
 
-impl<'a> Crowd<'a> {
-    fn new(trace: &'a Trace) -> Crowd<'a> {
+impl<'a> ReadyPodCounts<'a> {
+    fn new(trace: &'a Trace) -> ReadyPodCounts<'a> {
         let ready = series::ready_at_start(trace);
-        let mut crowd = Crowd {
+        let mut crowd = ReadyPodCounts {
             trace,
             on_node: BTreeMap::new(),
             of_app: BTreeMap::new(),
             changed: (Vec::new(), Vec::new()),
-            every: (trace.end.secs_f64() / CROWD_TOLD).max(1.0),
+            every: (trace.end.secs_f64() / SAMPLES_MAX).max(1.0),
             since: 0.0,
             ready: vec![false; ready.len()],
         };
         for (place, ready) in ready.into_iter().enumerate() {
-            crowd.set(PodId::from_index(place), ready);
+            crowd.set_ready(PodId::from_index(place), ready);
         }
         crowd.changed = (Vec::new(), Vec::new());
         crowd
     }
 
-    fn hear(&mut self, at: f64, fact: &Fact, changes: &mut Vec<Json>) {
+    fn observe(&mut self, at: f64, fact: &Fact, changes: &mut Vec<Json>) {
         let (pod, ready) = match *fact {
             Fact::PodReady { pod, ready } => (pod, ready),
             Fact::PodDeleting { pod } | Fact::PodGone { pod } => (pod, false),
             _ => return,
         };
         if at >= self.since + self.every {
-            self.tell(at, changes);
+            self.flush(at, changes);
         }
-        self.set(pod, ready);
+        self.set_ready(pod, ready);
     }
 
-    fn set(&mut self, pod: PodId, ready: bool) {
+    fn set_ready(&mut self, pod: PodId, ready: bool) {
         let Some(known) = self.ready.get_mut(pod.index()).filter(|known| **known != ready) else { return };
         *known = ready;
         let by = if ready { 1 } else { -1 };
@@ -277,7 +279,7 @@ impl<'a> Crowd<'a> {
         }
     }
 
-    fn tell(&mut self, at: f64, changes: &mut Vec<Json>) {
+    fn flush(&mut self, at: f64, changes: &mut Vec<Json>) {
         let (mut nodes, mut apps) = std::mem::take(&mut self.changed);
         nodes.sort_unstable();
         nodes.dedup();

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value as Json, json};
 
 use super::super::safe::escaped;
-use super::changes::seconds;
+use super::changes::round_time;
 use crate::base::CollectMap;
 use crate::observe::tell;
 use crate::observe::trace::{Record, Trace};
@@ -20,7 +20,7 @@ const CHAINS_MAX: usize = 300;
 
 /// An event's category, in order of priority for a place in the list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Kind {
+enum EventKind {
     Loss,
     Exposure,
     Fault,
@@ -31,27 +31,27 @@ enum Kind {
     Rules,
 }
 
-impl Kind {
+impl EventKind {
     const fn name(self) -> &'static str {
         match self {
-            Kind::Loss => "loss",
-            Kind::Exposure => "exposure",
-            Kind::Fault => "fault",
-            Kind::Master => "master",
-            Kind::Plan => "plan",
-            Kind::Node => "node",
-            Kind::Pod => "pod",
-            Kind::Rules => "rules",
+            EventKind::Loss => "loss",
+            EventKind::Exposure => "exposure",
+            EventKind::Fault => "fault",
+            EventKind::Master => "master",
+            EventKind::Plan => "plan",
+            EventKind::Node => "node",
+            EventKind::Pod => "pod",
+            EventKind::Rules => "rules",
         }
     }
 
-    fn of(fact: &Fact) -> Kind {
+    fn of(fact: &Fact) -> EventKind {
         match fact {
-            Fact::RequestsLost { .. } => Kind::Loss,
-            Fact::Exposed { .. } | Fact::ExposureBegan { .. } | Fact::ExposureEnded { .. } => Kind::Exposure,
-            Fact::FaultStruck { .. } | Fact::FaultRepaired { .. } => Kind::Fault,
-            Fact::StepBegan { .. } | Fact::StepEnded { .. } | Fact::PlanEnded { .. } => Kind::Plan,
-            Fact::RolloutIs { .. } | Fact::RolloutStalled { .. } | Fact::AppScaled { .. } => Kind::Plan,
+            Fact::RequestsLost { .. } => EventKind::Loss,
+            Fact::Exposed { .. } | Fact::ExposureBegan { .. } | Fact::ExposureEnded { .. } => EventKind::Exposure,
+            Fact::FaultStruck { .. } | Fact::FaultRepaired { .. } => EventKind::Fault,
+            Fact::StepBegan { .. } | Fact::StepEnded { .. } | Fact::PlanEnded { .. } => EventKind::Plan,
+            Fact::RolloutIs { .. } | Fact::RolloutStalled { .. } | Fact::AppScaled { .. } => EventKind::Plan,
             Fact::LaunchRefused { .. }
             | Fact::MachineLaunched { .. }
             | Fact::MachineStopping { .. }
@@ -60,8 +60,8 @@ impl Kind {
             | Fact::NodeRegistered { .. }
             | Fact::NodeReadyIs { .. }
             | Fact::NodeCordoned { .. }
-            | Fact::NodeDeleted { .. } => Kind::Node,
-            Fact::RulesProgrammed { .. } | Fact::RouterFollows { .. } => Kind::Rules,
+            | Fact::NodeDeleted { .. } => EventKind::Node,
+            Fact::RulesProgrammed { .. } | Fact::RouterFollows { .. } => EventKind::Rules,
             Fact::SnapshotTaken
             | Fact::Restored { .. }
             | Fact::ServerReady { .. }
@@ -75,15 +75,15 @@ impl Kind {
             | Fact::LeaseTaken { .. }
             | Fact::LeaseLost { .. }
             | Fact::WebhookFailed { .. }
-            | Fact::Probed { .. } => Kind::Master,
-            fact if is_of_etcd(fact) => Kind::Master,
-            _ => Kind::Pod,
+            | Fact::Probed { .. } => EventKind::Master,
+            fact if is_etcd_event(fact) => EventKind::Master,
+            _ => EventKind::Pod,
         }
     }
 }
 
 /// Whether a trace event concerns etcd members, which a managed control plane hides.
-pub(super) fn is_of_etcd(fact: &Fact) -> bool {
+pub(super) fn is_etcd_event(fact: &Fact) -> bool {
     matches!(
         fact,
         Fact::MemberStarted { .. }
@@ -98,7 +98,7 @@ pub(super) fn is_of_etcd(fact: &Fact) -> bool {
 }
 
 /// The listed events, their causal chains, and the number of omitted events.
-pub(super) struct Listed {
+pub(super) struct EventList {
     /// Each event as time, category, description, and the index of its cause or -1.
     pub(super) events: Vec<Json>,
     /// Maps an event's index to the indices of all events that led to it.
@@ -107,28 +107,28 @@ pub(super) struct Listed {
 }
 
 /// Builds the event list of a run. `detail` includes the events of individual pods.
-pub(super) fn listed(trace: &Trace, detail: bool, etcd: bool) -> Listed {
-    let words = |record: &Record| match etcd || !is_of_etcd(&record.fact) {
+pub(super) fn event_list(trace: &Trace, detail: bool, etcd: bool) -> EventList {
+    let words = |record: &Record| match etcd || !is_etcd_event(&record.fact) {
         true => tell::fact(&record.fact, &trace.names),
         false => String::new(),
     };
     // Only a few thousand of possibly millions of trace events are listed, so the descriptions are not kept yet.
     let told: Vec<bool> = trace.records.iter().map(|record| !words(record).is_empty()).collect();
-    let chained = chained(trace);
-    let wanted = wanted(trace, &told, detail, &chained);
+    let chained = causal_chains(trace);
+    let wanted = select_records(trace, &told, detail, &chained);
     let places: BTreeMap<usize, usize> =
         wanted.iter().enumerate().map(|(place, record)| (*record, place)).collect_map();
-    let nearest = nearest(trace, &places);
+    let nearest = nearest_listed(trace, &places);
     let event = |record: &usize| {
         let of = &trace.records[*record];
-        let cause = match above(of.event, &nearest, trace) {
-            NOTHING => -1,
+        let cause = match listed_cause(of.event, &nearest, trace) {
+            NO_CAUSE => -1,
             place => i64::from(place),
         };
-        json!([seconds(of.at.secs_f64()), Kind::of(&of.fact).name(), escaped(&words(of)), cause])
+        json!([round_time(of.at.secs_f64()), EventKind::of(&of.fact).name(), escaped(&words(of)), cause])
     };
     let told = told.into_iter().filter(|told| *told).count();
-    Listed {
+    EventList {
         events: wanted.iter().map(event).collect(),
         chains: chained
             .into_iter()
@@ -142,7 +142,7 @@ pub(super) fn listed(trace: &Trace, detail: bool, etcd: bool) -> Listed {
 }
 
 /// The causal chains of the first request losses and at-risk periods, by trace record index.
-fn chained(trace: &Trace) -> BTreeMap<usize, Vec<usize>> {
+fn causal_chains(trace: &Trace) -> BTreeMap<usize, Vec<usize>> {
     let of_users = |(_, record): &(usize, &crate::observe::trace::Record)| {
         matches!(record.fact, Fact::RequestsLost { .. } | Fact::Exposed { .. } | Fact::ExposureBegan { .. })
     };
@@ -151,25 +151,31 @@ fn chained(trace: &Trace) -> BTreeMap<usize, Vec<usize>> {
 }
 
 /// Selects the trace records to list.
-fn wanted(trace: &Trace, told: &[bool], detail: bool, chained: &BTreeMap<usize, Vec<usize>>) -> BTreeSet<usize> {
+fn select_records(
+    trace: &Trace,
+    told: &[bool],
+    detail: bool,
+    chained: &BTreeMap<usize, Vec<usize>>,
+) -> BTreeSet<usize> {
     let mut wanted: BTreeSet<usize> = chained.values().flatten().copied().collect();
     wanted.retain(|record| told[*record]);
-    let mut by_kind: BTreeMap<Kind, Vec<usize>> = BTreeMap::new();
+    let mut by_kind: BTreeMap<EventKind, Vec<usize>> = BTreeMap::new();
     for (place, record) in trace.records.iter().enumerate().filter(|(place, _)| told[*place]) {
         // In a large cluster, connection changes of individual API clients would crowd out more useful events.
         if !detail && matches!(record.fact, Fact::ClientServed { .. }) {
             continue;
         }
-        by_kind.entry(Kind::of(&record.fact)).or_default().push(place);
+        by_kind.entry(EventKind::of(&record.fact)).or_default().push(place);
     }
     for (kind, records) in by_kind {
-        let single = matches!(kind, Kind::Pod | Kind::Rules);
+        let single = matches!(kind, EventKind::Pod | EventKind::Rules);
         // Upgrade steps get only half of the remaining space, to leave some for node events.
-        let room = LISTED_MAX.saturating_sub(wanted.len()) / if kind == Kind::Plan { 2 } else { 1 };
+        let room = LISTED_MAX.saturating_sub(wanted.len()) / if kind == EventKind::Plan { 2 } else { 1 };
         if detail || !single {
             let stride = records.len().div_ceil(room.max(1)).max(1) as u32;
-            let near =
-                |place: &usize| machine(&trace.records[*place].fact).is_none_or(|node| node.0.is_multiple_of(stride));
+            let near = |place: &usize| {
+                subject_node(&trace.records[*place].fact).is_none_or(|node| node.0.is_multiple_of(stride))
+            };
             wanted.extend(records.into_iter().filter(near).take(room));
         }
     }
@@ -177,7 +183,7 @@ fn wanted(trace: &Trace, told: &[bool], detail: bool, chained: &BTreeMap<usize, 
 }
 
 /// The node that a trace event concerns.
-fn machine(fact: &Fact) -> Option<NodeId> {
+fn subject_node(fact: &Fact) -> Option<NodeId> {
     match *fact {
         Fact::StepBegan { unit: Unit::Node(node), .. }
         | Fact::StepEnded { unit: Unit::Node(node), .. }
@@ -194,27 +200,27 @@ fn machine(fact: &Fact) -> Option<NodeId> {
 }
 
 /// The index for an event that has no listed cause.
-const NOTHING: u32 = u32::MAX;
+const NO_CAUSE: u32 = u32::MAX;
 
 /// For each simulation event, the list index of its last listed trace record, or else that of its nearest ancestor that
 /// has one.
-fn nearest(trace: &Trace, places: &BTreeMap<usize, usize>) -> Vec<u32> {
+fn nearest_listed(trace: &Trace, places: &BTreeMap<usize, usize>) -> Vec<u32> {
     // Records are in time order, so the map keeps the last record of each simulation event.
     let own: BTreeMap<u64, usize> =
         places.iter().map(|(record, place)| (trace.records[*record].event, *place)).collect_map();
-    let mut nearest = vec![NOTHING; trace.parents.len()];
+    let mut nearest = vec![NO_CAUSE; trace.parents.len()];
     let mut own = own.into_iter().peekable();
     // An event has a higher number than the event that scheduled it, so its parent is already resolved.
     for event in 0..nearest.len() {
         nearest[event] = match own.next_if(|(listed, _)| *listed == event as u64) {
             Some((_, place)) => place as u32,
-            None => above(event as u64, &nearest, trace),
+            None => listed_cause(event as u64, &nearest, trace),
         };
     }
     nearest
 }
 
-/// The list index of an event's nearest listed cause, or `NOTHING`.
-fn above(event: u64, nearest: &[u32], trace: &Trace) -> u32 {
-    trace.parent(event).and_then(|parent| nearest.get(parent as usize).copied()).unwrap_or(NOTHING)
+/// The list index of an event's nearest listed cause, or `NO_CAUSE`.
+fn listed_cause(event: u64, nearest: &[u32], trace: &Trace) -> u32 {
+    trace.parent(event).and_then(|parent| nearest.get(parent as usize).copied()).unwrap_or(NO_CAUSE)
 }

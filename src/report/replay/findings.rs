@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use super::story::{Step, steps, text};
+use super::data::{ChainStep, escape, parse_chain};
 use crate::sim::findings::{Finding, ObjectName};
 
 /// One row. Field names are those that the script reads.
@@ -20,7 +20,7 @@ pub(super) struct Row {
     seconds: f64,
     at: Option<f64>,
     after_unblocking: bool,
-    chain: Vec<Step>,
+    chain: Vec<ChainStep>,
 }
 
 #[derive(Serialize)]
@@ -33,9 +33,9 @@ pub(super) struct Object {
 
 pub(super) fn object(object: &ObjectName) -> Object {
     Object {
-        kind: text(&object.kind),
-        namespace: object.namespace.as_deref().map(text),
-        name: text(&object.qualified()),
+        kind: escape(&object.kind),
+        namespace: object.namespace.as_deref().map(escape),
+        name: escape(&object.qualified()),
     }
 }
 
@@ -44,14 +44,14 @@ pub(super) fn row(finding: &Finding) -> Row {
         object: object(&finding.object),
         severity: finding.severity.name(),
         accepted: finding.accepted,
-        location: finding.location.as_deref().map(text),
-        problem: text(&finding.problem),
-        description: text(&finding.description()),
-        fix: text(&finding.fix),
+        location: finding.location.as_deref().map(escape),
+        problem: escape(&finding.problem),
+        description: escape(&finding.description()),
+        fix: escape(&finding.fix),
         seconds: finding.seconds,
         at: finding.at_s,
         after_unblocking: finding.after_unblocking,
         // The events of another run cannot be shown in this run's replay.
-        chain: finding.at_s.map(|at| steps(&finding.chain, at)).unwrap_or_default(),
+        chain: finding.at_s.map(|at| parse_chain(&finding.chain, at)).unwrap_or_default(),
     }
 }

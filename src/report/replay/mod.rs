@@ -4,9 +4,9 @@
 //! page's content security policy forbids all network access.
 
 mod changes;
+mod data;
 mod events;
 mod findings;
-mod story;
 
 use super::safe::escaped;
 use super::timeline;
@@ -20,20 +20,20 @@ const SCRIPT: &str = concat!(include_str!("page.js"), include_str!("findings.js"
 /// Renders the replay page. `command` reproduces the run. Returns `None` only because of a bug, since no I/O is
 /// involved.
 pub fn render(outcome: &Outcome, trace: &Trace, command: &str) -> Option<String> {
-    let story = story::of(outcome, trace, command);
+    let story = data::of(outcome, trace, command);
     let picture = timeline::svg(outcome, trace).ok()?;
     let parts = [
-        ("title", markup(&story.head.title)),
+        ("title", escape_html(&story.head.title)),
         ("style", STYLE.to_owned()),
         ("picture", picture),
-        ("data", inert(&serde_json::to_string(&story).ok()?)),
+        ("data", escape_embedded_json(&serde_json::to_string(&story).ok()?)),
         ("script", SCRIPT.to_owned()),
     ];
-    Some(filled(PAGE, &parts))
+    Some(fill_template(PAGE, &parts))
 }
 
 /// Replaces the `{{name}}` placeholders in a template. Inserted text is not scanned for further placeholders.
-fn filled(page: &str, parts: &[(&str, String)]) -> String {
+fn fill_template(page: &str, parts: &[(&str, String)]) -> String {
     let mut pieces = page.split("{{");
     let mut text = pieces.next().unwrap_or_default().to_owned();
     for piece in pieces {
@@ -45,12 +45,12 @@ fn filled(page: &str, parts: &[(&str, String)]) -> String {
 }
 
 /// Escapes text for HTML.
-pub(super) fn markup(text: &str) -> String {
+pub(super) fn escape_html(text: &str) -> String {
     escaped(text).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 
 /// Escapes JSON for embedding in a `<script>` element, so that it cannot open or close a tag.
-fn inert(json: &str) -> String {
+fn escape_embedded_json(json: &str) -> String {
     let mut text = String::with_capacity(json.len());
     for c in json.chars() {
         match c {
@@ -66,13 +66,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_part_that_names_another_part_is_left_as_it_is() {
+    fn placeholders_inside_inserted_text_are_not_expanded() {
         let parts = [("a", "{{b}}".to_owned()), ("b", "B".to_owned())];
-        assert_eq!(filled("<{{a}}|{{b}}|{{c}}>", &parts), "<{{b}}|B|>");
+        assert_eq!(fill_template("<{{a}}|{{b}}|{{c}}>", &parts), "<{{b}}|B|>");
     }
 
     #[test]
-    fn data_end_no_element() {
-        assert_eq!(inert("\"</script>&\u{2028}\""), "\"\\u003c/script\\u003e\\u0026\\u2028\"");
+    fn embedded_json_cannot_close_the_script_element() {
+        assert_eq!(escape_embedded_json("\"</script>&\u{2028}\""), "\"\\u003c/script\\u003e\\u0026\\u2028\"");
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{Factor, MAX_VARIANTS, Request};
 use crate::config::{Diagnostics, Override, Place, Problem, Sources, code};
-use crate::scenario::variant::{Change, Named, VARIANT};
+use crate::scenario::variant::{Change, VARIANT, VariantTable};
 
 /// Varying this key is the same as `--strategies`.
 const STRATEGY_NAME: &str = "strategy.name";
@@ -37,13 +37,18 @@ impl Level {
 }
 
 /// The axes in the order in which their changes are applied. Meaningless if an error was reported.
-pub(super) fn read(named: Vec<Named>, request: &Request, sources: &mut Sources, problems: &Diagnostics) -> Vec<Axis> {
+pub(super) fn read(
+    named: Vec<VariantTable>,
+    request: &Request,
+    sources: &mut Sources,
+    problems: &Diagnostics,
+) -> Vec<Axis> {
     let error = |message: String, help: &str| {
         problems.report(Problem::error(code::OVERRIDE, message, Place::Nowhere).help(help));
     };
     let mut keys: Vec<(&str, Vec<&str>)> = Vec::new();
     for argument in &request.vary {
-        match argument.split_once('=').map(|(path, values)| (path.trim(), split(values))) {
+        match argument.split_once('=').map(|(path, values)| (path.trim(), split_values(values))) {
             Some((path, _)) if keys.iter().any(|(other, _)| *other == path) => {
                 error(format!("`{path}` is varied twice"), "list all of its values in one --vary option");
             }
@@ -65,7 +70,7 @@ pub(super) fn read(named: Vec<Named>, request: &Request, sources: &mut Sources, 
     if !is_within_limit(&sizes.filter(|size| *size > 0).collect::<Vec<_>>(), problems) {
         return Vec::new();
     }
-    let of_table = |it: Named| Level::named(&it.name, it.strategy.map(|(name, _)| name), it.changes);
+    let of_table = |it: VariantTable| Level::named(&it.name, it.strategy.map(|(name, _)| name), it.changes);
     let of_strategy = |name: &String| Level::named(name, Some(name.clone()), Vec::new());
     let mut axes = vec![
         Axis { name: VARIANT.to_owned(), levels: named.into_iter().map(of_table).collect() },
@@ -73,15 +78,15 @@ pub(super) fn read(named: Vec<Named>, request: &Request, sources: &mut Sources, 
     ];
     let paths: Vec<&str> = keys.iter().map(|(path, _)| *path).collect();
     for (path, values) in &keys {
-        let short = shortened(path, &paths);
-        let levels = values.iter().map(|value| of_value(path, short, value, sources, problems)).collect();
+        let short = shorten_path(path, &paths);
+        let levels = values.iter().map(|value| level_for_value(path, short, value, sources, problems)).collect();
         axes.push(Axis { name: (*path).to_owned(), levels });
     }
     axes.retain(|axis| !axis.levels.is_empty());
     axes
 }
 
-fn of_value(path: &str, short_path: &str, value: &str, sources: &mut Sources, problems: &Diagnostics) -> Level {
+fn level_for_value(path: &str, short_path: &str, value: &str, sources: &mut Sources, problems: &Diagnostics) -> Level {
     let text = format!("{path}={value}");
     let strategy = (path == STRATEGY_NAME).then(|| value.trim_matches(['"', '\'']).to_owned());
     let change = Override::parse(&text, "--vary", sources, problems).filter(|_| strategy.is_none());
@@ -95,7 +100,7 @@ fn of_value(path: &str, short_path: &str, value: &str, sources: &mut Sources, pr
 }
 
 /// Reports the first `[[variant]]` whose strategy the command line would overwrite.
-fn reject_named_strategy(named: &[Named], problems: &Diagnostics) {
+fn reject_named_strategy(named: &[VariantTable], problems: &Diagnostics) {
     let Some((name, (_, place))) = named.iter().find_map(|it| Some((&it.name, it.strategy.as_ref()?))) else { return };
     let message = format!("variant `{name}` selects a strategy, so the command line cannot vary the strategy too");
     let help = "omit --strategies, or ignore the scenario's variants with --set 'variant=[]'";
@@ -114,14 +119,14 @@ fn is_within_limit(sizes: &[usize], problems: &Diagnostics) -> bool {
 }
 
 /// The last key of `path`, unless another of `paths` ends in the same key.
-fn shortened<'p>(path: &'p str, paths: &[&str]) -> &'p str {
+fn shorten_path<'p>(path: &'p str, paths: &[&str]) -> &'p str {
     let last = path.rsplit('.').next().unwrap_or(path);
     let is_unique = paths.iter().filter(|other| other.rsplit('.').next() == Some(last)).count() == 1;
     if is_unique && !last.contains(['"', '\'']) { last } else { path }
 }
 
 /// Splits at the commas that are outside quotes and brackets.
-fn split(values: &str) -> Vec<&str> {
+fn split_values(values: &str) -> Vec<&str> {
     let (mut parts, mut start, mut depth, mut quote) = (Vec::new(), 0, 0_u32, None);
     for (at, c) in values.char_indices() {
         match (c, quote) {
@@ -146,13 +151,13 @@ mod tests {
 
     #[test]
     fn values_are_split_at_commas_outside_quotes_and_brackets() {
-        assert_eq!(split("2, 4"), ["2", "4"]);
-        assert_eq!(split(r#""a,b",{ x = 1, y = 2 },[1,2]"#), [r#""a,b""#, "{ x = 1, y = 2 }", "[1,2]"]);
+        assert_eq!(split_values("2, 4"), ["2", "4"]);
+        assert_eq!(split_values(r#""a,b",{ x = 1, y = 2 },[1,2]"#), [r#""a,b""#, "{ x = 1, y = 2 }", "[1,2]"]);
     }
 
     #[test]
     fn a_path_is_shortened_only_if_it_stays_distinct() {
         let paths = ["app.*.pre_stop", "strategy.max_unavailable", "app.web.pdb.max_unavailable"];
-        assert_eq!(paths.map(|path| shortened(path, &paths)), ["pre_stop", paths[1], paths[2]]);
+        assert_eq!(paths.map(|path| shorten_path(path, &paths)), ["pre_stop", paths[1], paths[2]]);
     }
 }

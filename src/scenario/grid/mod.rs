@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use self::factors::{Axis, Level};
-use super::load::{EXCLUSIVE, Origin, validate};
+use super::load::{EXCLUSIVE_KEYS, Origin, validate};
 use super::{Refused, Scenario, cloud, infrastructure, more_load, presets, strategy, variant};
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Override, Place, Problem, SourceId, Sources, Table, Value, ValueKind, code};
@@ -73,7 +73,7 @@ pub struct Cell {
 }
 
 /// A variant before validation.
-struct Draft {
+struct DraftVariant {
     cell: Cell,
     root: Table,
     problems: Diagnostics,
@@ -96,20 +96,20 @@ pub fn expand(base: &Scenario, request: &Request) -> Result<(Grid, Vec<Scenario>
     let axes = factors::read(variant::take(&mut root), request, &mut sources, &problems);
     for setting in &request.strategy_settings {
         if let Some(change) = Override::parse(setting, "--set", &mut sources, &problems) {
-            change.apply(&mut root, EXCLUSIVE, &problems);
+            change.apply(&mut root, EXCLUSIVE_KEYS, &problems);
         }
     }
     if problems.has_errors() {
         return Err(Refused::new(sources, problems));
     }
-    let mut drafts: Vec<Draft> =
-        combinations(&axes).into_iter().map(|levels| draft(base, &root, &axes, levels, &mut sources)).collect();
+    let mut drafts: Vec<DraftVariant> =
+        combinations(&axes).into_iter().map(|levels| draft_variant(base, &root, &axes, levels, &mut sources)).collect();
     reject_unused_settings(&drafts, request_start);
     let mut roots: Vec<&mut Table> = drafts.iter_mut().map(|draft| &mut draft.root).collect();
-    let shared_infrastructure = infrastructure::share(base, &mut roots);
+    let shared_infrastructure = infrastructure::share_provider(base, &mut roots);
     let (mut cells, mut scenarios, mut errors) = (Vec::new(), Vec::new(), Vec::new());
-    for Draft { mut cell, root, problems, ignored } in drafts {
-        match finish(base, root, problems, request.load, &sources) {
+    for DraftVariant { mut cell, root, problems, ignored } in drafts {
+        match finish_variant(base, root, problems, request.load, &sources) {
             Ok(scenario) => {
                 let inherited = base.warnings.problems.iter().filter(|problem| problem.code == code::UNKNOWN_KEY);
                 let own = scenario.warnings.problems.iter().filter(|problem| !ignored.contains(&problem.place));
@@ -121,7 +121,7 @@ pub fn expand(base: &Scenario, request: &Request) -> Result<(Grid, Vec<Scenario>
         cells.push(cell);
     }
     if !errors.is_empty() {
-        return Err(Refused::new(sources, merged(&errors, cells.len())));
+        return Err(Refused::new(sources, merge_problems(&errors, cells.len())));
     }
     number_duplicates(&mut cells);
     Ok((Grid { factors: axes.iter().map(Axis::factor).collect(), cells, shared_infrastructure }, scenarios))
@@ -136,12 +136,18 @@ fn combinations(axes: &[Axis]) -> Vec<Vec<usize>> {
     })
 }
 
-fn draft(base: &Scenario, common: &Table, axes: &[Axis], levels: Vec<usize>, sources: &mut Sources) -> Draft {
+fn draft_variant(
+    base: &Scenario,
+    common: &Table,
+    axes: &[Axis],
+    levels: Vec<usize>,
+    sources: &mut Sources,
+) -> DraftVariant {
     let chosen: Vec<&Level> = axes.iter().zip(&levels).map(|(axis, level)| &axis.levels[*level]).collect();
     let changes = || chosen.iter().flat_map(|level| &level.changes);
     let (mut root, problems) = (common.clone(), Diagnostics::new());
     for change in changes() {
-        change.apply.apply(&mut root, EXCLUSIVE, &problems);
+        change.apply.apply(&mut root, EXCLUSIVE_KEYS, &problems);
         presets::expand(&mut root);
     }
     let before = strategy_keys(&root);
@@ -153,11 +159,12 @@ fn draft(base: &Scenario, common: &Table, axes: &[Axis], levels: Vec<usize>, sou
         before.into_iter().filter(|(path, place)| !after.contains_key(path) && warned.contains(place)).unzip();
     for (path, place) in ignored.iter().zip(&places) {
         if changes().any(|change| change.place == *place) {
-            let message = format!("strategy `{}` has no setting `{path}`", cloud::tool(&root).unwrap_or_default());
+            let message =
+                format!("strategy `{}` has no setting `{path}`", cloud::strategy_name(&root).unwrap_or_default());
             problems.report(unknown_setting(message, *place));
         }
     }
-    let of_strategy = table(root.get("strategy")).into_iter().flat_map(|table| &table.entries);
+    let of_strategy = as_table(root.get("strategy")).into_iter().flat_map(|table| &table.entries);
     let of_strategy = of_strategy.map(|(key, value)| format!("strategy.{}={}", key.name, printed_value(value)));
     let others = changes().map(|change| change.text.clone()).filter(|text| !text.starts_with("strategy"));
     let join = |part: fn(&Level) -> &str| chosen.iter().map(|level| part(level)).collect::<Vec<_>>().join(", ");
@@ -169,7 +176,7 @@ fn draft(base: &Scenario, common: &Table, axes: &[Axis], levels: Vec<usize>, sou
         ignored,
         warnings: Vec::new(),
     };
-    Draft { cell, root, problems, ignored: places }
+    DraftVariant { cell, root, problems, ignored: places }
 }
 
 /// Switches to the `selected` strategy, if any, and drops the settings that only other strategies have.
@@ -180,8 +187,8 @@ fn select_strategy(
     sources: &mut Sources,
     problems: &Diagnostics,
 ) {
-    let Some(name) = selected.or(cloud::tool(root)).map(str::to_owned) else { return };
-    let original = table(root.get("strategy")).and_then(|table| table.get("name")).cloned();
+    let Some(name) = selected.or(cloud::strategy_name(root)).map(str::to_owned) else { return };
+    let original = as_table(root.get("strategy")).and_then(|table| table.get("name")).cloned();
     strategy::replace(root, &name, &base.own, (sources, problems));
     // The name's location tells whether an import assumed the strategy or the user chose it.
     if selected.is_none()
@@ -192,7 +199,7 @@ fn select_strategy(
     }
 }
 
-fn table(value: Option<&Value>) -> Option<&Table> {
+fn as_table(value: Option<&Value>) -> Option<&Table> {
     let ValueKind::Table(table) = &value?.kind else { return None };
     Some(table)
 }
@@ -201,7 +208,7 @@ fn table(value: Option<&Value>) -> Option<&Table> {
 fn strategy_keys(root: &Table) -> BTreeMap<String, Place> {
     let mut owners = vec![(String::new(), root)];
     if let Some(Value { kind: ValueKind::Array(pools), .. }) = root.get("node_pool") {
-        for pool in pools.iter().filter_map(|pool| table(Some(pool))) {
+        for pool in pools.iter().filter_map(|pool| as_table(Some(pool))) {
             if let Some(Value { kind: ValueKind::String(name), .. }) = pool.get("name") {
                 owners.push((format!("node_pool.{name}."), pool));
             }
@@ -209,7 +216,7 @@ fn strategy_keys(root: &Table) -> BTreeMap<String, Place> {
     }
     let mut keys = BTreeMap::new();
     for (prefix, owner) in owners {
-        let entries = table(owner.get("strategy")).into_iter().flat_map(|table| &table.entries);
+        let entries = as_table(owner.get("strategy")).into_iter().flat_map(|table| &table.entries);
         keys.extend(entries.map(|(key, _)| (format!("{prefix}strategy.{}", key.name), key.place)));
     }
     keys
@@ -220,7 +227,7 @@ fn unknown_setting(message: String, place: Place) -> Problem {
 }
 
 /// Reports the request's settings that no variant uses.
-fn reject_unused_settings(drafts: &[Draft], request_start: SourceId) {
+fn reject_unused_settings(drafts: &[DraftVariant], request_start: SourceId) {
     let used: BTreeSet<String> = drafts.iter().flat_map(|draft| strategy_keys(&draft.root).into_keys()).collect();
     for draft in drafts {
         for (path, place) in draft.cell.ignored.iter().zip(&draft.ignored) {
@@ -233,7 +240,7 @@ fn reject_unused_settings(drafts: &[Draft], request_start: SourceId) {
 }
 
 /// Validates a variant, and then multiplies its request rates by `load`.
-fn finish(
+fn finish_variant(
     base: &Scenario,
     root: Table,
     problems: Diagnostics,
@@ -246,7 +253,7 @@ fn finish(
     let (mut root, mut sources) = (scenario.table.clone(), sources.clone());
     for setting in more_load(&scenario, times) {
         if let Some(change) = Override::parse(&setting, "--load", &mut sources, &problems) {
-            change.apply(&mut root, EXCLUSIVE, &problems);
+            change.apply(&mut root, EXCLUSIVE_KEYS, &problems);
         }
     }
     validate(root, origin(sources), problems, &base.own)
@@ -254,7 +261,7 @@ fn finish(
 
 /// Merges the variants' problems without duplicates. Unless all `total` variants have a problem, its message names the
 /// first variant that has it.
-fn merged(errors: &[(String, Vec<Problem>)], total: usize) -> Diagnostics {
+fn merge_problems(errors: &[(String, Vec<Problem>)], total: usize) -> Diagnostics {
     let mut distinct: BTreeMap<(Place, &str), (&Problem, Vec<&str>)> = BTreeMap::new();
     for (name, problems) in errors {
         for problem in problems {

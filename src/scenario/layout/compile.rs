@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::nodes::{GroupKeys, Labels, NodeKeys};
 use super::pods::{PodKeys, TermKeys};
 use crate::base::{ColdSort, Id};
-use crate::config::selector::{HOSTNAME, NODE_NAME, Selector, ZONE};
-use crate::config::taint::{CONTROL_PLANE, Taint, Toleration};
+use crate::config::selector::{HOSTNAME_LABEL, NODE_NAME_FIELD, Selector, ZONE_LABEL};
+use crate::config::taint::{CONTROL_PLANE_TAINT_KEY, Taint, Toleration};
 use crate::config::{Diagnostics, Problem, code};
 use crate::world::ids::{AppId, NodeId, PoolId, ZoneId};
 use crate::world::spec::{
-    Access, AffinityTerm, AppLayout, Capacity, ControllerLimits, GroupLayout, Health, InitialNode, InitialPod, Layout,
-    NodeProfile, PodRules, Quota, Spec, SpreadConstraint, TopologyKey,
+    AffinityTerm, Capacity, ClusterLayout, ControllerLimits, InitialNode, InitialPod, NodeAccess, NodeGroupLayout,
+    NodeProfile, PodHealth, PodRules, Quota, Spec, SpreadConstraint, TopologyKey, WorkloadLayout,
 };
 
 /// The parsed keys for node labels, taints, scheduling constraints and quotas, collected from the whole scenario.
@@ -34,33 +34,34 @@ impl LayoutKeys<'_> {
 }
 
 /// Builds the layout, and updates the values of `spec` that depend on it.
-pub(in crate::scenario) fn compile(keys: LayoutKeys<'_>, spec: &mut Spec, problems: &Diagnostics) -> Layout {
-    let mut layout = Layout::default();
+pub(in crate::scenario) fn compile(keys: LayoutKeys<'_>, spec: &mut Spec, problems: &Diagnostics) -> ClusterLayout {
+    let mut layout = ClusterLayout::default();
     let is_given =
         keys.groups().any(|(_, group)| !group.lines.is_empty()) || keys.apps.iter().any(|app| !app.lines.is_empty());
     if is_given {
-        let mut compiler = Compiler::new(&keys, spec, problems);
-        let mut groups = keys.groups().map(|(pool, group)| compiler.group(pool, group)).collect::<Vec<_>>().into_iter();
+        let mut compiler = LayoutCompiler::new(&keys, spec, problems);
+        let mut groups =
+            keys.groups().map(|(pool, group)| compiler.group_layout(pool, group)).collect::<Vec<_>>().into_iter();
         layout.control_plane = groups.next().unwrap_or_default();
         layout.pools = groups.collect();
-        layout.apps = compiler.apps(&keys.apps);
+        layout.apps = compiler.app_layouts(&keys.apps);
     }
     layout.control_plane.hidden = keys.hides_control_plane;
     (layout.quotas, layout.allows_pending) = (keys.quotas, keys.allows_pending);
     layout.controller_limits = keys.controller_limits;
     if is_given || keys.hides_control_plane {
-        update(spec, &layout);
+        update_spec(spec, &layout);
     }
     layout
 }
 
-fn update(spec: &mut Spec, layout: &Layout) {
+fn update_spec(spec: &mut Spec, layout: &ClusterLayout) {
     let groups = || std::iter::once(None).chain(spec.pools.ids().map(Some));
     // Zone faults take the number of zones from the spec, and listed nodes can be in more zones than any one group.
     let zones = layout.pools.iter().flat_map(|pool| &pool.nodes).map(|node| node.zone.0 + 1).max().unwrap_or(0);
     let nodes_of = |app: AppId| {
         let sites = groups().flat_map(|pool| layout.initial_sites(spec, pool));
-        (app, sites.filter(|site| layout.allows(spec, app, *site)).count() as u32)
+        (app, sites.filter(|site| layout.node_allows(spec, app, *site)).count() as u32)
     };
     let daemons: Vec<_> = spec.apps.ids().filter(|app| spec.apps[*app].is_daemon()).map(nodes_of).collect();
     for (app, nodes) in daemons {
@@ -70,28 +71,28 @@ fn update(spec: &mut Spec, layout: &Layout) {
 }
 
 /// A node selector and tolerations that one or more workloads share.
-type Class<'k> = (&'k [Selector], &'k [Toleration]);
+type SchedulingClass<'k> = (&'k [Selector], &'k [Toleration]);
 
-struct Compiler<'k> {
+struct LayoutCompiler<'k> {
     spec: &'k Spec,
     problems: &'k Diagnostics,
     /// Zone names in alphabetical order, which is the order of their ids.
     zones: Vec<&'k str>,
     /// Topology keys other than the host name, each with the domain numbers of the values seen so far.
     topologies: Vec<(&'k str, BTreeMap<String, u32>)>,
-    classes: Vec<Class<'k>>,
+    classes: Vec<SchedulingClass<'k>>,
     nodes: BTreeMap<&'k str, NodeId>,
     next_node: u32,
 }
 
-impl<'k> Compiler<'k> {
-    fn new(keys: &'k LayoutKeys<'k>, spec: &'k Spec, problems: &'k Diagnostics) -> Compiler<'k> {
+impl<'k> LayoutCompiler<'k> {
+    fn new(keys: &'k LayoutKeys<'k>, spec: &'k Spec, problems: &'k Diagnostics) -> LayoutCompiler<'k> {
         let nodes = keys.groups().flat_map(|(_, group)| &group.nodes);
         let zones: BTreeSet<&str> = nodes.filter_map(|node| node.zone.as_deref()).collect();
         let topologies = keys.apps.iter().flat_map(|app| app.terms()).map(|term| term.topology.as_str());
-        let topologies: BTreeSet<&str> = topologies.filter(|key| *key != HOSTNAME).collect();
-        let classes: BTreeSet<Class<'k>> = keys.apps.iter().map(|app| class_of(app)).collect();
-        Compiler {
+        let topologies: BTreeSet<&str> = topologies.filter(|key| *key != HOSTNAME_LABEL).collect();
+        let classes: BTreeSet<SchedulingClass<'k>> = keys.apps.iter().map(|app| class_of(app)).collect();
+        LayoutCompiler {
             spec,
             problems,
             zones: zones.into_iter().collect(),
@@ -102,7 +103,7 @@ impl<'k> Compiler<'k> {
         }
     }
 
-    fn group(&mut self, pool: Option<PoolId>, keys: &'k GroupKeys) -> GroupLayout {
+    fn group_layout(&mut self, pool: Option<PoolId>, keys: &'k GroupKeys) -> NodeGroupLayout {
         let plane = &self.spec.control_plane;
         let pool_spec = pool.map(|pool| &self.spec.pools[pool]);
         let (count, zone_count) = pool_spec.map_or((plane.replicas, plane.zones), |pool| (pool.count, pool.zones));
@@ -111,13 +112,13 @@ impl<'k> Compiler<'k> {
             let help = "raise the group's node count, or remove entries from `nodes` and the pods that run on them";
             self.problems.report(Problem::error(code::VALUE, message, extra.name.place).help(help));
         }
-        let implied = (pool.is_none() && !plane.schedulable).then(|| Taint::new(CONTROL_PLANE, "NoSchedule"));
+        let implied = (pool.is_none() && !plane.schedulable).then(|| Taint::new(CONTROL_PLANE_TAINT_KEY, "NoSchedule"));
         let taints = keys.taints.clone().unwrap_or_else(|| implied.into_iter().collect());
         let (capacity, first_node) = (Capacity::of_group(self.spec, pool), self.next_node);
         self.next_node = first_node.saturating_add(count);
         let (mut nodes, mut labels) = (Vec::new(), Vec::new());
         for (slot, node) in (0..count).zip(&keys.nodes) {
-            self.name_node(node, NodeId(first_node.saturating_add(slot)));
+            self.register_node_name(node, NodeId(first_node.saturating_add(slot)));
             let named_zone = node.zone.as_ref().and_then(|zone| self.zones.binary_search(&zone.as_str()).ok());
             let zone = named_zone.map_or(ZoneId(slot % zone_count.max(1)), ZoneId::from_index);
             let own_labels = node_labels(keys, node);
@@ -126,7 +127,7 @@ impl<'k> Compiler<'k> {
                 memory: node.memory.unwrap_or(capacity.memory),
                 pods: node.max_pods.unwrap_or(capacity.pods),
             };
-            let profile = self.profile(&own_labels, &[&taints[..], &node.taints].concat(), own_capacity);
+            let profile = self.node_profile(&own_labels, &[&taints[..], &node.taints].concat(), own_capacity);
             let (name, version, cordoned) = (node.name.name.clone(), node.version, node.cordoned);
             nodes.push(InitialNode { name, zone, version, cordoned, do_not_disrupt: node.do_not_disrupt, profile });
             labels.push((zone, own_labels));
@@ -137,12 +138,12 @@ impl<'k> Compiler<'k> {
         };
         let mut launched = |zone: ZoneId| {
             let labels = self.new_node_labels(keys, zone, &labels);
-            (zone, self.profile(&labels, &taints, capacity))
+            (zone, self.node_profile(&labels, &taints, capacity))
         };
-        GroupLayout { first_node, zones: zones.into_iter().map(&mut launched).collect(), nodes, hidden: false }
+        NodeGroupLayout { first_node, zones: zones.into_iter().map(&mut launched).collect(), nodes, hidden: false }
     }
 
-    fn name_node(&mut self, node: &'k NodeKeys, id: NodeId) {
+    fn register_node_name(&mut self, node: &'k NodeKeys, id: NodeId) {
         if self.nodes.insert(&node.name.name, id).is_some() {
             let message = format!("two nodes are named `{}`", node.name.name);
             self.problems.report(Problem::error(code::DUPLICATE, message, node.name.place));
@@ -154,18 +155,18 @@ impl<'k> Compiler<'k> {
         let mut peers = listed.iter().filter(|(other, _)| *other == zone).map(|(_, labels)| labels);
         let Some(mut shared) = peers.next().cloned() else {
             let name = self.zones.get(zone.index()).map_or_else(|| format!("zone-{}", zone.0 + 1), ToString::to_string);
-            return std::iter::once((ZONE.to_owned(), name)).chain(keys.labels.clone()).collect();
+            return std::iter::once((ZONE_LABEL.to_owned(), name)).chain(keys.labels.clone()).collect();
         };
         peers.for_each(|labels| shared.retain(|key, value| labels.get(key) == Some(value)));
-        shared.retain(|key, _| key != HOSTNAME && key != NODE_NAME);
+        shared.retain(|key, _| key != HOSTNAME_LABEL && key != NODE_NAME_FIELD);
         shared
     }
 
-    fn profile(&mut self, labels: &Labels, taints: &[Taint], capacity: Capacity) -> NodeProfile {
+    fn node_profile(&mut self, labels: &Labels, taints: &[Taint], capacity: Capacity) -> NodeProfile {
         let pairs: Vec<(&str, &str)> = labels.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
-        let access = |(selectors, tolerations): &Class<'_>| Access {
+        let access = |(selectors, tolerations): &SchedulingClass<'_>| NodeAccess {
             selected: selectors.is_empty() || selectors.iter().any(|selector| selector.fits(&pairs)),
-            tolerated: taints.iter().all(|taint| taint.admits(tolerations)),
+            tolerated: taints.iter().all(|taint| taint.allows_scheduling(tolerations)),
         };
         let domain = |(key, known): &mut (&str, BTreeMap<String, u32>)| {
             let next = known.len() as u32;
@@ -175,10 +176,10 @@ impl<'k> Compiler<'k> {
         NodeProfile { capacity, domains, access: self.classes.iter().map(access).collect() }
     }
 
-    fn apps(&self, keys: &[&'k PodKeys]) -> Vec<AppLayout> {
+    fn app_layouts(&self, keys: &[&'k PodKeys]) -> Vec<WorkloadLayout> {
         let names = self.spec.apps.entries().map(|(id, app)| (app.name.as_str(), id)).collect();
-        let mut apps: Vec<AppLayout> =
-            self.spec.apps.ids().zip(keys).map(|(id, app)| self.app(id, app, &names)).collect();
+        let mut apps: Vec<WorkloadLayout> =
+            self.spec.apps.ids().zip(keys).map(|(id, app)| self.app_layout(id, app, &names)).collect();
         let mut by_port: BTreeMap<&str, Vec<AppId>> = BTreeMap::new();
         for (id, app) in self.spec.apps.ids().zip(keys) {
             app.host_ports.iter().for_each(|port| by_port.entry(port).or_default().push(id));
@@ -198,7 +199,7 @@ impl<'k> Compiler<'k> {
         apps
     }
 
-    fn app(&self, id: AppId, keys: &'k PodKeys, names: &BTreeMap<&str, AppId>) -> AppLayout {
+    fn app_layout(&self, id: AppId, keys: &'k PodKeys, names: &BTreeMap<&str, AppId>) -> WorkloadLayout {
         let term = |term: &TermKeys| {
             let apps = term.apps.iter().filter_map(|app| app.resolve(names, "workload", self.problems));
             let label = self.topologies.iter().position(|(key, _)| *key == term.topology);
@@ -220,8 +221,8 @@ impl<'k> Compiler<'k> {
             anti_affinity: keys.anti_affinity.iter().map(term).collect(),
             affinity: terms.iter().map(|term| AffinityTerm { apps: matching_all.clone(), key: term.key }).collect(),
         };
-        let tolerates = |key: &str, effect: &str| Taint::new(key, effect).admits(&keys.tolerations);
-        AppLayout {
+        let tolerates = |key: &str, effect: &str| Taint::new(key, effect).allows_scheduling(&keys.tolerations);
+        WorkloadLayout {
             class: self.classes.binary_search(&class_of(keys)).unwrap_or_default(),
             tolerates_cordon: tolerates("node.kubernetes.io/unschedulable", "NoSchedule"),
             tolerates_not_ready: tolerates("node.kubernetes.io/not-ready", "NoSchedule"),
@@ -251,20 +252,20 @@ impl<'k> Compiler<'k> {
             })
             .collect();
         if !app.is_stateful() {
-            pods.cold_sort_by_key(|pod| pod.health == Health::Ready);
+            pods.cold_sort_by_key(|pod| pod.health == PodHealth::Ready);
         }
         pods
     }
 }
 
-fn class_of(app: &PodKeys) -> Class<'_> {
+fn class_of(app: &PodKeys) -> SchedulingClass<'_> {
     (&app.node_selector, &app.tolerations)
 }
 
 /// All labels of a listed node. The node's own labels override its group's, which override the labels derived from its
 /// name and zone.
 fn node_labels(group: &GroupKeys, node: &NodeKeys) -> Labels {
-    let names = [HOSTNAME, NODE_NAME].map(|key| (key.to_owned(), node.name.name.clone()));
-    let zone = node.zone.clone().map(|zone| (ZONE.to_owned(), zone));
+    let names = [HOSTNAME_LABEL, NODE_NAME_FIELD].map(|key| (key.to_owned(), node.name.name.clone()));
+    let zone = node.zone.clone().map(|zone| (ZONE_LABEL.to_owned(), zone));
     names.into_iter().chain(zone).chain(group.labels.clone()).chain(node.labels.clone()).collect()
 }

@@ -1,7 +1,7 @@
 //! Node labels and taints, scheduling constraints, ResourceQuotas and the initial state of the cluster.
 //!
 //! [`nodes`] and [`pods`] read these keys from the tables that hold them. Once the whole scenario is read, [`compile`]
-//! resolves names and selectors into the [`Layout`](crate::world::spec::Layout) that the simulation uses.
+//! resolves names and selectors into the [`ClusterLayout`](crate::world::spec::ClusterLayout) that the simulation uses.
 
 mod compile;
 mod nodes;
@@ -21,12 +21,12 @@ use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Item, Place, Problem, Reader, code, nearest};
 
 /// Reads optional keys and remembers those that the scenario sets, for the resolved scenario.
-struct Keys<'r, 'a> {
+struct RecordingReader<'r, 'a> {
     reader: &'r mut Reader<'a>,
     lines: Vec<String>,
 }
 
-impl<'a> Keys<'_, 'a> {
+impl<'a> RecordingReader<'_, 'a> {
     fn get(&mut self, key: &'static str) -> Item<'a> {
         let item = self.reader.optional(key);
         self.lines.extend(item.value().map(|value| format!("{key} = {}", printed_value(value))));
@@ -35,9 +35,9 @@ impl<'a> Keys<'_, 'a> {
 }
 
 /// Parses a string, or each string of an array.
-fn parsed<T: FromStr<Err = String>>(item: &Item<'_>) -> Vec<T> {
+fn parse_each<T: FromStr<Err = String>>(item: &Item<'_>) -> Vec<T> {
     let items = if item.is_string() { vec![item.clone()] } else { item.items() };
-    let parse = |item: &Item<'_>| item.string()?.parse().map_or_else(|why: String| item.unfit(&why), Some);
+    let parse = |item: &Item<'_>| item.string()?.parse().map_or_else(|why: String| item.report_invalid(&why), Some);
     items.iter().filter_map(parse).collect()
 }
 

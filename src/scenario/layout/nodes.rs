@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Keys, Reference, parsed};
+use super::{RecordingReader, Reference, parse_each};
 use crate::base::Version;
 use crate::config::taint::Taint;
 use crate::config::{Item, Reader, Resource, ValueKind};
@@ -42,30 +42,30 @@ pub(super) struct NodeKeys {
 
 impl GroupKeys {
     pub(in crate::scenario) fn read(reader: &mut Reader<'_>) -> GroupKeys {
-        let mut keys = Keys { reader, lines: Vec::new() };
-        let labels = labels(&keys.get("labels"));
-        let taints = Some(keys.get("taints")).filter(Item::is_given).map(|item| parsed(&item));
+        let mut keys = RecordingReader { reader, lines: Vec::new() };
+        let labels = read_labels(&keys.get("labels"));
+        let taints = Some(keys.get("taints")).filter(Item::is_given).map(|item| parse_each(&item));
         let listed = keys.get("nodes");
         let tables = match listed.value().map(|value| &value.kind) {
-            Some(ValueKind::Integer(_)) => listed.unfit(
+            Some(ValueKind::Integer(_)) => listed.report_invalid(
                 "this key lists individual nodes; set their number with `count`, or `replicas` for the control plane",
             ),
             Some(_) | None => Some(listed.tables()),
         };
-        let nodes = tables.into_iter().flatten().filter_map(node).collect();
+        let nodes = tables.into_iter().flatten().filter_map(read_node).collect();
         GroupKeys { labels, taints, nodes, lines: keys.lines }
     }
 }
 
-fn labels(item: &Item<'_>) -> Labels {
+fn read_labels(item: &Item<'_>) -> Labels {
     let entries = item.entries().into_iter();
     entries.filter_map(|(key, value)| Some((key.name.clone(), value.string()?.to_owned()))).collect()
 }
 
-fn node(mut reader: Reader<'_>) -> Option<NodeKeys> {
+fn read_node(mut reader: Reader<'_>) -> Option<NodeKeys> {
     let name = Reference::read(&reader.required("name"));
     let zone = reader.optional("zone").string().map(str::to_owned);
-    let (labels, taints) = (labels(&reader.optional("labels")), parsed(&reader.optional("taints")));
+    let (labels, taints) = (read_labels(&reader.optional("labels")), parse_each(&reader.optional("taints")));
     let cpu = reader.optional("cpu").resource(Resource::Cpu, 0..=CPU_MAX, 0).map(|cpu| cpu as u32);
     let memory = reader.optional("memory").resource(Resource::Memory, 0..=MEMORY_MAX, 0).map(|memory| memory as u32);
     let max_pods = reader.optional("max_pods").u32(0..=PODS_MAX);

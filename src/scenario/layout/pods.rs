@@ -1,16 +1,16 @@
 //! Reads a workload's scheduling constraints and initial pods.
 
-use super::{Keys, Reference, parsed};
+use super::{RecordingReader, Reference, parse_each};
 use crate::config::selector::Selector;
 use crate::config::taint::Toleration;
 use crate::config::{Item, Place, Reader, code};
-use crate::world::spec::{DoNotDisrupt, Health};
+use crate::world::spec::{DoNotDisrupt, PodHealth};
 
 /// The values of a pod's `state`. `None` is a pod that is not scheduled.
-pub(super) const STATES: [(&str, Option<Health>); 4] = [
-    ("ready", Some(Health::Ready)),
-    ("unready", Some(Health::Unready)),
-    ("not-starting", Some(Health::NotStarting)),
+pub(super) const STATES: [(&str, Option<PodHealth>); 4] = [
+    ("ready", Some(PodHealth::Ready)),
+    ("unready", Some(PodHealth::Unready)),
+    ("not-starting", Some(PodHealth::NotStarting)),
     ("pending", None),
 ];
 
@@ -57,26 +57,26 @@ pub(super) struct SpreadKeys {
 #[derive(Clone, Debug)]
 pub(super) struct InitialPodKeys {
     pub(super) node: Option<Reference>,
-    pub(super) health: Health,
+    pub(super) health: PodHealth,
     pub(super) is_pending: bool,
 }
 
 impl PodKeys {
     pub(in crate::scenario) fn read(reader: &mut Reader<'_>) -> PodKeys {
-        let mut keys = Keys { reader, lines: Vec::new() };
-        let terms = |item: Item<'_>| item.tables().into_iter().map(whole_term).collect();
+        let mut keys = RecordingReader { reader, lines: Vec::new() };
+        let terms = |item: Item<'_>| item.tables().into_iter().map(read_term_table).collect();
         let pods = keys.get("pods");
         PodKeys {
-            node_selector: parsed(&keys.get("node_selector")),
-            tolerations: parsed(&keys.get("tolerations")),
+            node_selector: parse_each(&keys.get("node_selector")),
+            tolerations: parse_each(&keys.get("tolerations")),
             host_ports: keys.get("host_ports").items().iter().filter_map(Item::string).map(str::to_owned).collect(),
             preempts: keys.get("preempts").bool().unwrap_or(true),
             do_not_disrupt: do_not_disrupt(&keys.get("do_not_disrupt")),
             safe_to_evict: keys.get("safe_to_evict").bool(),
             affinity: terms(keys.get("pod_affinity")),
             anti_affinity: terms(keys.get("pod_anti_affinity")),
-            spreads: keys.get("topology_spread").tables().into_iter().map(spread).collect(),
-            pods: pods.items().iter().filter_map(pod).collect(),
+            spreads: keys.get("topology_spread").tables().into_iter().map(read_spread).collect(),
+            pods: pods.items().iter().filter_map(read_pod).collect(),
             pods_place: pods.place(),
             lines: keys.lines,
         }
@@ -92,21 +92,21 @@ fn do_not_disrupt(item: &Item<'_>) -> Option<DoNotDisrupt> {
     if item.is_string() { item.span().map(DoNotDisrupt::For) } else { item.bool()?.then_some(DoNotDisrupt::Always) }
 }
 
-fn term(reader: &mut Reader<'_>) -> TermKeys {
+fn read_term(reader: &mut Reader<'_>) -> TermKeys {
     let apps = reader.required("apps").items().iter().filter_map(Reference::read).collect();
     TermKeys { apps, topology: reader.required("topology").string().unwrap_or_default().to_owned() }
 }
 
-fn whole_term(mut reader: Reader<'_>) -> TermKeys {
-    let term = term(&mut reader);
+fn read_term_table(mut reader: Reader<'_>) -> TermKeys {
+    let term = read_term(&mut reader);
     reader.finish();
     term
 }
 
 /// Reads a topology spread constraint, with the defaults of kubernetes `core/v1`, `TopologySpreadConstraint`.
-fn spread(mut reader: Reader<'_>) -> SpreadKeys {
+fn read_spread(mut reader: Reader<'_>) -> SpreadKeys {
     let spread = SpreadKeys {
-        term: term(&mut reader),
+        term: read_term(&mut reader),
         max_skew: reader.optional("max_skew").u32(1..=u32::MAX).unwrap_or(1),
         min_domains: reader.optional("min_domains").u32(1..=u32::MAX).unwrap_or(1),
         honors_taints: reader.optional("node_taints_policy").choice(&POLICIES).unwrap_or(false),
@@ -117,12 +117,12 @@ fn spread(mut reader: Reader<'_>) -> SpreadKeys {
 }
 
 /// Reads an entry of `pods`: a node name, meaning a Ready pod on that node, or a table with `node` and `state`.
-fn pod(item: &Item<'_>) -> Option<InitialPodKeys> {
+fn read_pod(item: &Item<'_>) -> Option<InitialPodKeys> {
     if item.is_string() {
-        return Some(InitialPodKeys { node: Reference::read(item), health: Health::Ready, is_pending: false });
+        return Some(InitialPodKeys { node: Reference::read(item), health: PodHealth::Ready, is_pending: false });
     }
     let mut reader = item.table()?;
-    let state = reader.optional("state").choice(&STATES).unwrap_or(Some(Health::Ready));
+    let state = reader.optional("state").choice(&STATES).unwrap_or(Some(PodHealth::Ready));
     let node = reader.optional("node");
     if state.is_none() && node.is_given() {
         node.error(code::VALUE, "a pod with `state = \"pending\"` is not scheduled, so it cannot have a `node`");
@@ -130,7 +130,7 @@ fn pod(item: &Item<'_>) -> Option<InitialPodKeys> {
     reader.finish();
     Some(InitialPodKeys {
         node: Reference::read(&node),
-        health: state.unwrap_or(Health::Ready),
+        health: state.unwrap_or(PodHealth::Ready),
         is_pending: state.is_none(),
     })
 }

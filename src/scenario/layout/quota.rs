@@ -6,7 +6,7 @@ use super::Reference;
 use crate::base::CollectMap;
 use crate::config::Item;
 use crate::config::printed::printed_value;
-use crate::scenario::context::Lower;
+use crate::scenario::context::ReadContext;
 use crate::world::ids::AppId;
 use crate::world::spec::{Quota, Spec};
 
@@ -14,7 +14,7 @@ use crate::world::spec::{Quota, Spec};
 pub(super) const KINDS: [&str; 2] = ["ResourceQuota", "LimitRange"];
 
 /// Reads all `[[resource_quota]]` tables. Each has one hard limit, in any unit, and each workload's usage per pod.
-pub(in crate::scenario) fn quotas(lower: &mut Lower<'_>, item: &Item<'_>, spec: &Spec) -> Vec<Quota> {
+pub(in crate::scenario) fn quotas(lower: &mut ReadContext<'_>, item: &Item<'_>, spec: &Spec) -> Vec<Quota> {
     let mut quotas = Vec::new();
     let apps: BTreeMap<&str, AppId> = spec.apps.entries().map(|(id, app)| (app.name.as_str(), id)).collect_map();
     for mut reader in item.tables() {

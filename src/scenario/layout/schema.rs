@@ -5,28 +5,28 @@ use serde_json::{Value as Json, json};
 use super::nodes::{CPU_MAX, MEMORY_MAX, PODS_MAX};
 use super::pods::{POLICIES, STATES};
 use super::quota::KINDS;
-use crate::scenario::context::{VERSION, closed};
+use crate::scenario::context::{VERSION_PATTERN, closed_object};
 
-fn strings(description: &str) -> Json {
+fn strings_schema(description: &str) -> Json {
     json!({ "type": ["string", "array"], "items": { "type": "string" }, "description": description })
 }
 
-fn array(items: &Json, description: &str) -> Json {
+fn array_schema(items: &Json, description: &str) -> Json {
     json!({ "type": "array", "items": items, "description": description })
 }
 
-fn labels(description: &str) -> Json {
+fn labels_schema(description: &str) -> Json {
     json!({ "type": "object", "additionalProperties": { "type": "string" }, "description": description })
 }
 
 /// The JSON Schema of `labels`, `taints` and `nodes` in a node pool or the control plane.
-pub(in crate::scenario) fn group() -> Vec<(&'static str, Json)> {
+pub(in crate::scenario) fn group_properties() -> Vec<(&'static str, Json)> {
     let quantity = |most: u64, description: &str| json!({ "type": ["number", "string"], "minimum": 0, "maximum": most, "description": description });
     let node = json!({
         "name": { "type": "string", "description": "The node's name, and its kubernetes.io/hostname label." },
         "zone": { "type": "string", "description": "The node's topology.kubernetes.io/zone label." },
-        "labels": labels("Labels that the node has in addition to those of its group."),
-        "taints": strings("Taints that the node has in addition to those of its group."),
+        "labels": labels_schema("Labels that the node has in addition to those of its group."),
+        "taints": strings_schema("Taints that the node has in addition to those of its group."),
         "cpu": quantity(CPU_MAX, "The node's allocatable CPU, if it differs from its group's."),
         "memory": quantity(MEMORY_MAX, "The node's allocatable memory, if it differs from its group's."),
         "max_pods": {
@@ -34,7 +34,7 @@ pub(in crate::scenario) fn group() -> Vec<(&'static str, Json)> {
             "description": "The node's pod limit, if it differs from its group's.",
         },
         "version": {
-            "type": "string", "pattern": VERSION,
+            "type": "string", "pattern": VERSION_PATTERN,
             "description": "The node's kubelet version, if it differs from cluster.version.from.",
         },
         "cordoned": { "type": "boolean", "default": false, "description": "Whether the node starts out cordoned." },
@@ -46,19 +46,19 @@ pub(in crate::scenario) fn group() -> Vec<(&'static str, Json)> {
     let nodes = "The nodes that exist before the upgrade. If they name their zones, new nodes launch in those zones, \
                  with the labels that the listed nodes of that zone share.";
     vec![
-        ("labels", labels("Labels of every node in the group.")),
-        ("taints", strings("Taints of every node in the group, each written as key=value:Effect.")),
-        ("nodes", array(&closed(node, &["name"]), nodes)),
+        ("labels", labels_schema("Labels of every node in the group.")),
+        ("taints", strings_schema("Taints of every node in the group, each written as key=value:Effect.")),
+        ("nodes", array_schema(&closed_object(node, &["name"]), nodes)),
     ]
 }
 
 /// The JSON Schema of a workload's scheduling constraints and initial pods.
-pub(in crate::scenario) fn app() -> Vec<(&'static str, Json)> {
+pub(in crate::scenario) fn app_properties() -> Vec<(&'static str, Json)> {
     let name = json!({ "type": "string" });
-    let apps = array(&name, "The workloads whose pods this affinity rule or topology spread constraint counts.");
+    let apps = array_schema(&name, "The workloads whose pods this affinity rule or topology spread constraint counts.");
     let topology =
         json!({ "type": "string", "description": "The node label that defines the topology domains (topologyKey)." });
-    let term = closed(json!({ "apps": apps, "topology": topology }), &["apps", "topology"]);
+    let term = closed_object(json!({ "apps": apps, "topology": topology }), &["apps", "topology"]);
     let count =
         |description: &str| json!({ "type": "integer", "minimum": 1, "default": 1, "description": description });
     let policy = |default: &str, description: &str| json!({ "enum": POLICIES.map(|(name, _)| name), "default": default, "description": description });
@@ -96,17 +96,23 @@ pub(in crate::scenario) fn app() -> Vec<(&'static str, Json)> {
     vec![
         ("do_not_disrupt", json!({ "type": ["boolean", "string"], "default": false, "description": do_not_disrupt })),
         ("safe_to_evict", json!({ "type": "boolean", "description": safe_to_evict })),
-        ("node_selector", strings(selector)),
-        ("tolerations", strings(tolerations)),
-        ("host_ports", array(&name, ports)),
+        ("node_selector", strings_schema(selector)),
+        ("tolerations", strings_schema(tolerations)),
+        ("host_ports", array_schema(&name, ports)),
         ("preempts", json!({ "type": "boolean", "default": true, "description": preempts })),
-        ("pod_affinity", array(&term, "Required pod affinity: the pod needs a domain that has a matching pod.")),
-        ("pod_anti_affinity", array(&term, "Required pod anti-affinity: matching pods cannot share the pod's domain.")),
+        ("pod_affinity", array_schema(&term, "Required pod affinity: the pod needs a domain that has a matching pod.")),
+        (
+            "pod_anti_affinity",
+            array_schema(&term, "Required pod anti-affinity: matching pods cannot share the pod's domain."),
+        ),
         (
             "topology_spread",
-            array(&closed(spread, &["apps", "topology"]), "Topology spread constraints with DoNotSchedule."),
+            array_schema(
+                &closed_object(spread, &["apps", "topology"]),
+                "Topology spread constraints with DoNotSchedule.",
+            ),
         ),
-        ("pods", array(&pod, pods)),
+        ("pods", array_schema(&pod, pods)),
     ]
 }
 
@@ -130,5 +136,5 @@ pub(in crate::scenario) fn quotas() -> Json {
         },
     });
     let description = "Hard limits of ResourceQuotas. The API server rejects a new pod that would exceed one.";
-    array(&closed(quota, &["name", "hard", "per_pod"]), description)
+    array_schema(&closed_object(quota, &["name", "hard", "per_pod"]), description)
 }

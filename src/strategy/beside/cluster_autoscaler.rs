@@ -2,14 +2,14 @@
 
 mod settings;
 
-use self::settings::RECORD;
+use self::settings::ENTRY;
 use super::entry::BesideEntry;
-use super::packing::{Packing, pods_to_move};
+use super::scheduling_snapshot::{SchedulingSnapshot, pods_to_move};
 use crate::base::{Id, Name, Ratio, Span, Time};
 use crate::config::Values;
 use crate::strategy::actor::{Actor, Orders, Poll, Wait};
-use crate::strategy::budgets::keeper;
 use crate::strategy::drain::{Drain, DrainSettings};
+use crate::strategy::pdb_checks::first_pdb_blocker;
 use crate::strategy::turn::{OrderNumbers, Turn};
 use crate::world::ids::{AppId, NodeId, PoolId, ZoneId};
 use crate::world::messages::command::{Answer, Command};
@@ -18,13 +18,13 @@ use crate::world::purpose::Purpose;
 use crate::world::spec::{AppSpec, Keeper};
 use crate::world::store::NodeReady;
 
-/// The `cluster-autoscaler` actor, described in [`RECORD`].
+/// The `cluster-autoscaler` actor, described in [`ENTRY`].
 pub(super) static CLUSTER_AUTOSCALER: BesideEntry =
-    BesideEntry { entry: &RECORD, build: |values| Box::new(ClusterAutoscaler::new(values)) };
+    BesideEntry { entry: &ENTRY, build: |values| Box::new(ClusterAutoscaler::new(values)) };
 
 /// Maximum number of nodes removed concurrently; only one of them may be non-empty. Source:
 /// --max-scale-down-parallelism, --max-empty-bulk-delete.
-const EMPTY_AT_ONCE: usize = 10;
+const MAX_PARALLEL_SCALE_DOWN: usize = 10;
 /// Delay before a tainted and drained node's instance is deleted. Source: --node-delete-delay-after-taint.
 const DELAY_AFTER_TAINT: Span = Span::secs(5);
 /// Delay before a blocked eviction is retried. Source: core/scaledown/actuation/drain.go, EvictionRetryTime.
@@ -34,14 +34,14 @@ const EVICTION_RETRY: Span = Span::secs(10);
 const TERMINATION_HEADROOM: Span = Span::secs(30);
 /// Initial and maximum backoff of a node group after a failed scale-up. Source: --initial-node-group-backoff-duration,
 /// --max-node-group-backoff-duration.
-const BACKOFF: (Span, Span) = (Span::mins(5), Span::mins(30));
+const SCALE_UP_BACKOFF: (Span, Span) = (Span::mins(5), Span::mins(30));
 /// The autoscaler stops acting if the unready nodes exceed both this count and this percentage. Source:
 /// --ok-total-unready-count, --max-total-unready-percentage.
 const UNREADY_MAX: (usize, usize) = (3, 45);
 
 /// A requested instance that is not a Ready node yet.
 #[derive(Clone, Copy, Debug)]
-struct Ordered {
+struct RequestedNode {
     pool: PoolId,
     slot: u32,
     at: Time,
@@ -51,7 +51,7 @@ struct Ordered {
 
 /// A node that is being scaled down.
 #[derive(Clone, Debug)]
-struct Leaving {
+struct NodeRemoval {
     node: NodeId,
     empty: bool,
     drain: Drain,
@@ -77,10 +77,10 @@ struct ClusterAutoscaler {
     system_pod_timeout: Span,
     least_waste: bool,
     numbers: OrderNumbers,
-    ordered: Vec<Ordered>,
+    ordered: Vec<RequestedNode>,
     /// Scale-down candidates, each with the time since which it has been unneeded.
     unneeded: Vec<(NodeId, Time)>,
-    leaving: Vec<Leaving>,
+    leaving: Vec<NodeRemoval>,
     /// Scale-down is paused until this time.
     rests_until: Time,
     /// Node groups in backoff, each with the end of its backoff and the duration of the next one.
@@ -115,25 +115,26 @@ impl ClusterAutoscaler {
         }
     }
 
-    fn ticks(&self) -> Poll {
+    fn scan_schedule(&self) -> Poll {
         Poll { phase: Time::ZERO, period: self.scan }
     }
 
     /// Counts a node pool's instances, including those requested but not launched yet.
-    fn size(&self, pool: PoolId, seen: &Reported<'_>) -> u32 {
+    fn pool_size(&self, pool: PoolId, seen: &Reported<'_>) -> u32 {
         let own = |machine: &crate::world::messages::reported::Instance| {
             machine.running && !machine.detached && machine.pool == Some(pool)
         };
         let there = seen.instances().filter(|(_, machine)| own(machine)).count();
-        let awaited = self.ordered.iter().filter(|order| order.pool == pool && order.machine(seen).is_none()).count();
+        let awaited =
+            self.ordered.iter().filter(|order| order.pool == pool && order.launched_instance(seen).is_none()).count();
         (there + awaited) as u32
     }
 
     /// Stops tracking requested instances that are Ready, and abandons those that did not register in time.
-    fn settle(&mut self, turn: &mut Turn<'_, '_>) {
+    fn prune_requested_nodes(&mut self, turn: &mut Turn<'_, '_>) {
         let (now, seen) = (turn.now(), turn.seen);
         for order in std::mem::take(&mut self.ordered) {
-            let machine = order.machine(seen);
+            let machine = order.launched_instance(seen);
             let ready = machine.and_then(|node| seen.node(node)).is_some_and(|node| node.ready == NodeReady::True);
             let registered = machine.is_some_and(|node| seen.node(node).is_some());
             if ready {
@@ -158,9 +159,9 @@ impl ClusterAutoscaler {
     fn back_off(&mut self, pool: PoolId, now: Time) {
         match self.backoff.iter_mut().find(|(other, _, _)| *other == pool) {
             Some((_, until, next)) => {
-                (*until, *next) = (now + *next, (*next * 2).min(BACKOFF.1));
+                (*until, *next) = (now + *next, (*next * 2).min(SCALE_UP_BACKOFF.1));
             }
-            None => self.backoff.push((pool, now + BACKOFF.0, BACKOFF.0 * 2)),
+            None => self.backoff.push((pool, now + SCALE_UP_BACKOFF.0, SCALE_UP_BACKOFF.0 * 2)),
         }
     }
 
@@ -169,27 +170,27 @@ impl ClusterAutoscaler {
     }
 
     /// Returns a scheduling snapshot of the current nodes plus those being provisioned in autoscaled pools.
-    fn upcoming(&self, seen: &Reported<'_>) -> Packing {
-        let (now, mut packing) = (seen.now, Packing::of(seen));
+    fn snapshot_with_upcoming(&self, seen: &Reported<'_>) -> SchedulingSnapshot {
+        let (now, mut packing) = (seen.now, SchedulingSnapshot::of(seen));
         for (node, machine) in seen.instances() {
             let Some(pool) = machine.pool.filter(|pool| seen.spec.pools[*pool].size.is_some()) else { continue };
             match seen.node(node).filter(|_| machine.running) {
-                None if machine.running => packing.add(pool, machine.zone, seen),
+                None if machine.running => packing.add_upcoming_node(pool, machine.zone, seen),
                 // A recently registered node that is not Ready yet counts as upcoming capacity.
                 Some(object) if object.ready == NodeReady::False && now < object.registered + self.provision_time => {
-                    packing.will_open(node);
+                    packing.mark_schedulable(node);
                 }
                 Some(_) | None => {}
             }
         }
-        for order in self.ordered.iter().filter(|order| order.machine(seen).is_none()) {
-            packing.add(order.pool, zone_of(order.pool, order.slot, seen), seen);
+        for order in self.ordered.iter().filter(|order| order.launched_instance(seen).is_none()) {
+            packing.add_upcoming_node(order.pool, zone_of(order.pool, order.slot, seen), seen);
         }
         packing
     }
 
     /// Places the Pending pods in `packing` and returns the workload of each pod that does not fit.
-    fn homeless(&self, packing: &mut Packing, seen: &Reported<'_>) -> Vec<AppId> {
+    fn unschedulable_pods(&self, packing: &mut SchedulingSnapshot, seen: &Reported<'_>) -> Vec<AppId> {
         // A DaemonSet pod can run only on its own node, so scaling up does not help it.
         let apps = seen.spec.apps.ids().filter(|app| !seen.spec.apps[*app].is_daemon());
         let waiting = apps.flat_map(|app| {
@@ -198,19 +199,19 @@ impl ClusterAutoscaler {
             let pods = movable.filter_map(|pod| seen.pod(*pod));
             pods.filter(|pod| pod.node.is_none() && pod.is_live()).map(move |_| app)
         });
-        waiting.filter(|app| !packing.place(*app, seen)).collect()
+        waiting.filter(|app| !packing.place_pod(*app, seen)).collect()
     }
 
     /// Scales up one node pool for the unschedulable pods. Returns whether it did.
-    fn scale_up(&mut self, packing: &Packing, homeless: &[AppId], turn: &mut Turn<'_, '_>) -> bool {
+    fn scale_up(&mut self, packing: &SchedulingSnapshot, homeless: &[AppId], turn: &mut Turn<'_, '_>) -> bool {
         let (now, seen) = (turn.now(), turn.seen);
         let mut helping: Vec<(PoolId, Vec<u32>, u64)> = Vec::new();
         for (pool, asked) in seen.spec.pools.entries() {
             let Some((_, most)) = asked.size.filter(|_| !self.is_backed_off(pool, now)) else { continue };
-            let mut free = most.saturating_sub(self.size(pool, seen));
+            let mut free = most.saturating_sub(self.pool_size(pool, seen));
             let (mut tried, mut slots, mut placed) = (packing.clone(), Vec::new(), Vec::new());
             for app in homeless {
-                if tried.place(*app, seen) {
+                if tried.place_pod(*app, seen) {
                     placed.push(*app);
                     continue;
                 }
@@ -219,15 +220,15 @@ impl ClusterAutoscaler {
                 }
                 let slot = self.free_slot(pool, &slots, seen);
                 let mut grown = tried.clone();
-                grown.add(pool, zone_of(pool, slot, seen), seen);
-                if grown.place(*app, seen) {
+                grown.add_upcoming_node(pool, zone_of(pool, slot, seen), seen);
+                if grown.place_pod(*app, seen) {
                     (tried, free) = (grown, free - 1);
                     slots.push(slot);
                     placed.push(*app);
                 }
             }
             if !slots.is_empty() {
-                let waste = if self.least_waste { idle(pool, slots.len(), &placed, seen) } else { 0 };
+                let waste = if self.least_waste { waste_score(pool, slots.len(), &placed, seen) } else { 0 };
                 helping.push((pool, slots, waste));
             }
         }
@@ -247,7 +248,7 @@ impl ClusterAutoscaler {
         ));
         for slot in slots {
             turn.give(Command::Grow { pool, slot });
-            self.ordered.push(Ordered { pool, slot, at: now, from: seen.machines() });
+            self.ordered.push(RequestedNode { pool, slot, at: now, from: seen.machines() });
         }
         self.rests_until = self.rests_until.max(now + self.delay_after_add);
         true
@@ -263,10 +264,11 @@ impl ClusterAutoscaler {
     }
 
     /// Updates the scale-down candidates, keeping the time since which each has been unneeded.
-    fn find_unneeded(&mut self, packing: &Packing, turn: &Turn<'_, '_>) {
+    fn find_unneeded(&mut self, packing: &SchedulingSnapshot, turn: &Turn<'_, '_>) {
         let (now, seen) = (turn.now(), turn.seen);
         let mut packing = packing.clone();
-        let mut left: Vec<(PoolId, u32)> = seen.spec.pools.ids().map(|pool| (pool, self.size(pool, seen))).collect();
+        let mut left: Vec<(PoolId, u32)> =
+            seen.spec.pools.ids().map(|pool| (pool, self.pool_size(pool, seen))).collect();
         let mut unneeded = Vec::new();
         for (node, machine) in seen.instances() {
             let Some(pool) = machine.pool.filter(|_| machine.running && !machine.detached) else { continue };
@@ -275,7 +277,7 @@ impl ClusterAutoscaler {
             if *left <= least || seen.node(node).is_none() || !self.is_removable(node, &packing, seen) {
                 continue;
             }
-            if packing.empty(node, &pods_to_move(node, seen), seen) {
+            if packing.try_move_pods_off(node, &pods_to_move(node, seen), seen) {
                 *left -= 1;
                 let since = self.unneeded.iter().find(|(other, _)| *other == node).map_or(now, |(_, since)| *since);
                 unneeded.push((node, since));
@@ -284,9 +286,9 @@ impl ClusterAutoscaler {
         self.unneeded = unneeded;
     }
 
-    fn is_removable(&self, node: NodeId, packing: &Packing, seen: &Reported<'_>) -> bool {
+    fn is_removable(&self, node: NodeId, packing: &SchedulingSnapshot, seen: &Reported<'_>) -> bool {
         let apps = pods_to_move(node, seen);
-        if keeper(node, seen).is_some() || (self.skip_critical && self.has_system_pod(node, seen)) {
+        if first_pdb_blocker(node, seen).is_some() || (self.skip_critical && self.has_blocking_system_pod(node, seen)) {
             return false;
         }
         // See "types of pods that can prevent CA from removing a node" in the autoscaler FAQ. `safe-to-evict` overrides
@@ -294,23 +296,23 @@ impl ClusterAutoscaler {
         let fixed = |asked: &AppSpec| asked.volume.is_some_and(|volume| volume.on_node);
         let keeps = |asked: &AppSpec| asked.local_data || asked.keeper == Keeper::Nobody || fixed(asked);
         let is_safe =
-            |app: &AppId| seen.store().layout().app(*app).safe_to_evict.unwrap_or(!keeps(&seen.spec.apps[*app]));
+            |app: &AppId| seen.store().layout().workload(*app).safe_to_evict.unwrap_or(!keeps(&seen.spec.apps[*app]));
         if !apps.iter().all(is_safe) {
             return false;
         }
         let Some(room) = packing.rooms.iter().find(|room| room.node == Some(node)) else { return false };
         let unready = seen.node(node).is_some_and(|object| object.ready != NodeReady::True);
-        let low = f64::from(room.used()) < self.threshold.as_f64() * 1000.0;
+        let low = f64::from(room.utilization()) < self.threshold.as_f64() * 1000.0;
         low || unready
     }
 
     /// Whether a system pod blocks the node's scale-down: one that has no PodDisruptionBudget and is younger than
     /// `system_pod_timeout`. Source: simulator/drainability/rules/system/rule.go.
-    fn has_system_pod(&self, node: NodeId, seen: &Reported<'_>) -> bool {
+    fn has_blocking_system_pod(&self, node: NodeId, seen: &Reported<'_>) -> bool {
         let pods = seen.pods_on(node).iter().filter(|pod| !seen.is_of_daemon_set(**pod));
         pods.filter_map(|pod| seen.pod(*pod)).any(|pod| {
             let uncovered = seen.store().budgets_of(pod.app).is_empty();
-            let is_safe = seen.store().layout().app(pod.app).safe_to_evict == Some(true);
+            let is_safe = seen.store().layout().workload(pod.app).safe_to_evict == Some(true);
             seen.spec.apps[pod.app].critical
                 && uncovered
                 && !is_safe
@@ -319,7 +321,7 @@ impl ClusterAutoscaler {
     }
 
     /// Returns the earliest time at which a node that has been unneeded since `since` may be removed.
-    fn due(&self, node: NodeId, since: Time, seen: &Reported<'_>) -> Time {
+    fn removable_at(&self, node: NodeId, since: Time, seen: &Reported<'_>) -> Time {
         let unready = seen.node(node).is_some_and(|object| object.ready != NodeReady::True);
         let wait = if unready { self.unready_time } else { self.unneeded_time };
         (since + wait).max(self.rests_until)
@@ -330,7 +332,7 @@ impl ClusterAutoscaler {
         let (now, seen) = (turn.now(), turn.seen);
         for (node, since) in self.unneeded.clone() {
             let known = self.leaving.iter().any(|leaving| leaving.node == node);
-            if known || now < self.due(node, since, seen) || self.leaving.len() >= EMPTY_AT_ONCE {
+            if known || now < self.removable_at(node, since, seen) || self.leaving.len() >= MAX_PARALLEL_SCALE_DOWN {
                 continue;
             }
             let empty = pods_to_move(node, seen).is_empty();
@@ -349,7 +351,7 @@ impl ClusterAutoscaler {
             let tried_until = now + self.eviction_time;
             let label = &seen.instance(node).label;
             turn.remark(format!("removing node {label}, unneeded since {since}"));
-            self.leaving.push(Leaving {
+            self.leaving.push(NodeRemoval {
                 node,
                 empty,
                 drain: Drain::cordon_first(node, how),
@@ -360,7 +362,7 @@ impl ClusterAutoscaler {
     }
 
     /// Advances the drains and deletions of the nodes being scaled down.
-    fn step_leaving(&mut self, turn: &mut Turn<'_, '_>) {
+    fn advance_removals(&mut self, turn: &mut Turn<'_, '_>) {
         let now = turn.now();
         for mut leaving in std::mem::take(&mut self.leaving) {
             let label = turn.seen.instance(leaving.node).label.clone();
@@ -402,7 +404,7 @@ impl ClusterAutoscaler {
     }
 
     /// Whether so many nodes are not Ready that the autoscaler stops acting.
-    fn is_unhealthy(seen: &Reported<'_>) -> bool {
+    fn is_cluster_unhealthy(seen: &Reported<'_>) -> bool {
         let nodes = seen.instances().filter_map(|(node, machine)| seen.node(node).filter(|_| machine.running));
         let (mut all, mut unready) = (0, 0);
         for object in nodes {
@@ -413,12 +415,12 @@ impl ClusterAutoscaler {
     }
 
     fn scan(&mut self, turn: &mut Turn<'_, '_>) {
-        self.settle(turn);
-        if Self::is_unhealthy(turn.seen) {
+        self.prune_requested_nodes(turn);
+        if Self::is_cluster_unhealthy(turn.seen) {
             return;
         }
-        let mut packing = self.upcoming(turn.seen);
-        let homeless = self.homeless(&mut packing, turn.seen);
+        let mut packing = self.snapshot_with_upcoming(turn.seen);
+        let homeless = self.unschedulable_pods(&mut packing, turn.seen);
         if !homeless.is_empty() && self.scale_up(&packing, &homeless, turn) {
             self.unneeded.clear();
             return;
@@ -429,8 +431,8 @@ impl ClusterAutoscaler {
         }
     }
 
-    fn arm(&self, turn: &mut Turn<'_, '_>) {
-        let (now, ticks) = (turn.now(), self.ticks());
+    fn register_wakeups(&self, turn: &mut Turn<'_, '_>) {
+        let (now, ticks) = (turn.now(), self.scan_schedule());
         turn.poll(ticks, Sight::Anything);
         for leaving in &self.leaving {
             match leaving.deleted {
@@ -444,7 +446,7 @@ impl ClusterAutoscaler {
             }
         }
         let due = self.unneeded.iter().filter(|(node, _)| !self.leaving.iter().any(|leaving| leaving.node == *node));
-        let due = due.map(|(node, since)| self.due(*node, *since, turn.seen));
+        let due = due.map(|(node, since)| self.removable_at(*node, *since, turn.seen));
         let given_up = self.ordered.iter().map(|order| order.at + self.provision_time);
         let again = self.backoff.iter().map(|(_, until, _)| *until);
         if let Some(next) = due.chain(given_up).chain(again).filter(|at| *at > now).min() {
@@ -453,9 +455,9 @@ impl ClusterAutoscaler {
     }
 }
 
-impl Ordered {
+impl RequestedNode {
     /// Returns the requested instance once it has been launched.
-    fn machine(&self, seen: &Reported<'_>) -> Option<NodeId> {
+    fn launched_instance(&self, seen: &Reported<'_>) -> Option<NodeId> {
         let takes = |node: &NodeId| {
             let machine = seen.instance(*node);
             machine.running && machine.pool == Some(self.pool) && machine.slot == self.slot
@@ -466,12 +468,12 @@ impl Ordered {
 
 /// Returns the least-waste score of placing `pods` on `machines` new nodes: the unused fractions of CPU and memory,
 /// summed, in parts per million. Source: expander/waste/waste.go.
-fn idle(pool: PoolId, machines: usize, pods: &[AppId], seen: &Reported<'_>) -> u64 {
-    const WHOLE: u64 = 1_000_000;
+fn waste_score(pool: PoolId, machines: usize, pods: &[AppId], seen: &Reported<'_>) -> u64 {
+    const PARTS_PER_MILLION: u64 = 1_000_000;
     let share = |offered: u32, asked: fn(&AppSpec) -> u32| {
         let asked: u64 = pods.iter().map(|app| u64::from(asked(&seen.spec.apps[*app]))).sum();
         let offered = u64::from(offered) * machines as u64;
-        (offered.saturating_sub(asked) * WHOLE).checked_div(offered).unwrap_or(0)
+        (offered.saturating_sub(asked) * PARTS_PER_MILLION).checked_div(offered).unwrap_or(0)
     };
     let asked = &seen.spec.pools[pool];
     share(asked.cpu, |app| app.cpu) + share(asked.memory, |app| app.memory)
@@ -485,12 +487,12 @@ impl Actor for ClusterAutoscaler {
     fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
         let mut numbers = self.numbers;
         let mut turn = Turn::new(seen, answers, orders, &mut numbers);
-        self.step_leaving(&mut turn);
-        if seen.api.is_ok() && self.ticks().ticks_at(seen.now) {
+        self.advance_removals(&mut turn);
+        if seen.api.is_ok() && self.scan_schedule().ticks_at(seen.now) {
             self.scan(&mut turn);
-            self.step_leaving(&mut turn);
+            self.advance_removals(&mut turn);
         }
-        self.arm(&mut turn);
+        self.register_wakeups(&mut turn);
         let wait = turn.wait;
         self.numbers = numbers;
         wait

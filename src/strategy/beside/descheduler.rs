@@ -1,7 +1,7 @@
 //! The descheduler: evicts pods so that the scheduler rebalances them across nodes.
 
 use super::entry::BesideEntry;
-use super::packing::Packing;
+use super::scheduling_snapshot::SchedulingSnapshot;
 use super::setting;
 use crate::base::{ColdSort, Name, Span, Time};
 use crate::config::{Entry, Kind, Setting, Values};
@@ -13,11 +13,11 @@ use crate::world::messages::reported::{Reported, Sight};
 use crate::world::purpose::Purpose;
 use crate::world::spec::{Keeper, Spread};
 
-/// The `descheduler` actor, described in [`RECORD`].
+/// The `descheduler` actor, described in [`ENTRY`].
 pub(super) static DESCHEDULER: BesideEntry =
-    BesideEntry { entry: &RECORD, build: |values| Box::new(Descheduler::new(values)) };
+    BesideEntry { entry: &ENTRY, build: |values| Box::new(Descheduler::new(values)) };
 
-static RECORD: Entry = Entry {
+static ENTRY: Entry = Entry {
     name: "descheduler",
     about: "Kubernetes descheduler: periodically evicts pods to rebalance them across nodes.",
     details: "In each cycle, the descheduler evicts surplus pods of a workload that share a node (RemoveDuplicates), \
@@ -31,7 +31,7 @@ static RECORD: Entry = Entry {
 };
 
 const README: &str = "kubernetes-sigs/descheduler README.md";
-const MANIFEST: &str = "kubernetes-sigs/descheduler kubernetes/deployment/deployment.yaml";
+const MANIFEST_SOURCE: &str = "kubernetes-sigs/descheduler kubernetes/deployment/deployment.yaml";
 const PERCENT: Kind = Kind::Count { min: 0, max: 100 };
 
 static SETTINGS: [Setting; 6] = [
@@ -40,7 +40,7 @@ static SETTINGS: [Setting; 6] = [
         Kind::Duration { min: Span::secs(1), max: Span::mins(24 * 60) },
         "\"5m\"",
         "Time between descheduling cycles (--descheduling-interval).",
-        MANIFEST,
+        MANIFEST_SOURCE,
     ),
     setting("remove_duplicates", Kind::Bool, "true", "Whether the RemoveDuplicates plugin is enabled.", README),
     setting("low_node_utilization", Kind::Bool, "true", "Whether the LowNodeUtilization plugin is enabled.", README),
@@ -99,36 +99,36 @@ impl Descheduler {
         }
     }
 
-    fn ticks(&self, seen: &Reported<'_>) -> Poll {
+    fn run_schedule(&self, seen: &Reported<'_>) -> Poll {
         let phase = seen.draw(Purpose::Operator, Name::new("descheduler"), 0).span_below(self.interval);
         Poll { phase: Time::ZERO + phase, period: self.interval }
     }
 
     /// Runs one descheduling cycle and returns the pods to evict, in order.
-    fn run(&self, seen: &Reported<'_>) -> Vec<PodId> {
+    fn select_victims(&self, seen: &Reported<'_>) -> Vec<PodId> {
         let mut victims = Vec::new();
         if self.duplicates {
-            seen.spec.apps.ids().for_each(|app| duplicates(app, seen, &mut victims));
+            seen.spec.apps.ids().for_each(|app| select_duplicates(app, seen, &mut victims));
         }
         if self.utilization {
-            self.overused(seen, &mut victims);
+            self.select_from_overutilized(seen, &mut victims);
         }
         if self.spread {
-            seen.spec.apps.ids().for_each(|app| skewed(app, seen, &mut victims));
+            seen.spec.apps.ids().for_each(|app| select_spread_violations(app, seen, &mut victims));
         }
         victims
     }
 
     /// The LowNodeUtilization plugin: selects pods from overutilized nodes, fullest first, until each is below the
     /// target or the underutilized nodes would reach it. Source: plugins/nodeutilization.
-    fn overused(&self, seen: &Reported<'_>, victims: &mut Vec<PodId>) {
-        let packing = Packing::of(seen);
+    fn select_from_overutilized(&self, seen: &Reported<'_>, victims: &mut Vec<PodId>) {
+        let packing = SchedulingSnapshot::of(seen);
         let shares = |node: NodeId| {
             let room = packing.rooms.iter().find(|room| room.node == Some(node));
-            room.map_or([0; 3], |room| room.shares())
+            room.map_or([0; 3], |room| room.requested_percentages())
         };
         let pools = |node: &NodeId| seen.instance(*node).pool.is_some();
-        let open = packing.rooms.iter().filter(|room| room.is_open()).filter_map(|room| room.node).filter(pools);
+        let open = packing.rooms.iter().filter(|room| room.is_schedulable()).filter_map(|room| room.node).filter(pools);
         let (mut low, mut high) = (Vec::new(), Vec::new());
         for node in open {
             let shares = shares(node);
@@ -151,12 +151,12 @@ impl Descheduler {
         }
         for (node, _) in high {
             let mut used = shares(node).map(|share| i64::from(share) * 10);
-            for pod in evictable(node, victims, seen) {
+            for pod in evictable_pods(node, victims, seen) {
                 let over = used.iter().any(|share| *share > i64::from(self.overused) * 10);
                 if !over || free.iter().any(|free| *free <= 0) {
                     break;
                 }
-                let asked = share_of(pod, node, seen);
+                let asked = requested_shares(pod, node, seen);
                 used.iter_mut().zip(asked).for_each(|(used, asked)| *used -= asked);
                 free.iter_mut().zip(asked).for_each(|(free, asked)| *free -= asked);
                 victims.push(pod);
@@ -166,7 +166,7 @@ impl Descheduler {
 }
 
 /// Returns the share of a node's CPU, memory and pod capacity that `pod` requests, in thousandths.
-fn share_of(pod: PodId, node: NodeId, seen: &Reported<'_>) -> [i64; 3] {
+fn requested_shares(pod: PodId, node: NodeId, seen: &Reported<'_>) -> [i64; 3] {
     let app = &seen.spec.apps[seen.store().pods().app(pod)];
     let Some(pool) = seen.instance(node).pool else { return [0; 3] };
     let pool = &seen.spec.pools[pool];
@@ -175,7 +175,7 @@ fn share_of(pod: PodId, node: NodeId, seen: &Reported<'_>) -> [i64; 3] {
 }
 
 /// Returns the live pods on `node` that the descheduler may evict, excluding those already in `chosen`.
-fn evictable(node: NodeId, chosen: &[PodId], seen: &Reported<'_>) -> Vec<PodId> {
+fn evictable_pods(node: NodeId, chosen: &[PodId], seen: &Reported<'_>) -> Vec<PodId> {
     let may = |pod: &PodId| {
         let object = seen.pod(*pod).filter(|object| object.is_live());
         object.is_some_and(|object| may_be_evicted(object.app, seen)) && !chosen.contains(pod)
@@ -185,15 +185,16 @@ fn evictable(node: NodeId, chosen: &[PodId], seen: &Reported<'_>) -> Vec<PodId> 
 
 /// The RemoveDuplicates plugin: selects a workload's pods that exceed an even share on any one node. Source:
 /// plugins/removeduplicates.
-fn duplicates(app: AppId, seen: &Reported<'_>, victims: &mut Vec<PodId>) {
+fn select_duplicates(app: AppId, seen: &Reported<'_>, victims: &mut Vec<PodId>) {
     if !may_be_evicted(app, seen) || seen.store().pods_of(app).len() < 2 {
         return;
     }
-    let packing = Packing::of(seen);
-    let stands =
-        |room: &&super::packing::Room| room.is_open() && room.node.is_some_and(|node| in_pool(app, node, seen));
+    let packing = SchedulingSnapshot::of(seen);
+    let stands = |room: &&super::scheduling_snapshot::NodeCapacity| {
+        room.is_schedulable() && room.node.is_some_and(|node| may_run_on(app, node, seen))
+    };
     let nodes: Vec<NodeId> = packing.rooms.iter().filter(stands).filter_map(|room| room.node).collect();
-    let on = |node: NodeId| of_app(app, &evictable(node, victims, seen), seen);
+    let on = |node: NodeId| pods_of_workload(app, &evictable_pods(node, victims, seen), seen);
     let all: usize =
         seen.store().pods_of(app).iter().filter(|pod| seen.pod(**pod).is_some_and(|p| p.is_live())).count();
     if nodes.len() < 2 {
@@ -212,7 +213,7 @@ fn duplicates(app: AppId, seen: &Reported<'_>, victims: &mut Vec<PodId>) {
 
 /// The RemovePodsViolatingTopologySpreadConstraint plugin: selects pods to move from the largest topology domain to the
 /// smallest until maxSkew is met. Source: plugins/removepodsviolatingtopologyspreadconstraint.
-fn skewed(app: AppId, seen: &Reported<'_>, victims: &mut Vec<PodId>) {
+fn select_spread_violations(app: AppId, seen: &Reported<'_>, victims: &mut Vec<PodId>) {
     let (skew, by_zone) = match seen.spec.apps[app].spread {
         Spread::Zones(skew) => (skew as usize, true),
         Spread::Hosts(skew) => (skew as usize, false),
@@ -221,12 +222,12 @@ fn skewed(app: AppId, seen: &Reported<'_>, victims: &mut Vec<PodId>) {
     if !may_be_evicted(app, seen) {
         return;
     }
-    let packing = Packing::of(seen);
-    let mut domains: Vec<(Domain, Vec<PodId>)> = Vec::new();
-    for room in packing.rooms.iter().filter(|room| room.is_open()) {
-        let Some(node) = room.node.filter(|node| in_pool(app, *node, seen)) else { continue };
+    let packing = SchedulingSnapshot::of(seen);
+    let mut domains: Vec<(TopologyDomain, Vec<PodId>)> = Vec::new();
+    for room in packing.rooms.iter().filter(|room| room.is_schedulable()) {
+        let Some(node) = room.node.filter(|node| may_run_on(app, *node, seen)) else { continue };
         let key = (seen.instance(node).zone, (!by_zone).then_some(node));
-        let pods = of_app(app, &evictable(node, victims, seen), seen);
+        let pods = pods_of_workload(app, &evictable_pods(node, victims, seen), seen);
         match domains.iter_mut().find(|(other, _)| *other == key) {
             Some((_, own)) => own.extend(pods),
             None => domains.push((key, pods)),
@@ -260,23 +261,23 @@ fn may_be_evicted(app: AppId, seen: &Reported<'_>) -> bool {
 }
 
 /// A topology domain: a zone, or one node in that zone.
-type Domain = (ZoneId, Option<NodeId>);
+type TopologyDomain = (ZoneId, Option<NodeId>);
 
-fn in_pool(app: AppId, node: NodeId, seen: &Reported<'_>) -> bool {
-    seen.store().allows(seen.spec, app, node, seen.instance(node).pool)
+fn may_run_on(app: AppId, node: NodeId, seen: &Reported<'_>) -> bool {
+    seen.store().node_allows(seen.spec, app, node, seen.instance(node).pool)
 }
 
-fn of_app(app: AppId, pods: &[PodId], seen: &Reported<'_>) -> Vec<PodId> {
+fn pods_of_workload(app: AppId, pods: &[PodId], seen: &Reported<'_>) -> Vec<PodId> {
     pods.iter().copied().filter(|pod| seen.store().pods().app(*pod) == app).collect()
 }
 
 impl Actor for Descheduler {
     fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
-        let ticks = self.ticks(seen);
+        let ticks = self.run_schedule(seen);
         let mut numbers = self.numbers;
         let mut turn = Turn::new(seen, answers, orders, &mut numbers);
         if seen.api.is_ok() && ticks.ticks_at(seen.now) {
-            let victims = self.run(seen);
+            let victims = self.select_victims(seen);
             if !victims.is_empty() {
                 turn.remark(format!("requesting eviction of {} pod(s)", victims.len()));
             }

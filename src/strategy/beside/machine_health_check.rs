@@ -6,11 +6,11 @@ use super::setting;
 use crate::base::Span;
 use crate::config::{Entry, Kind, Setting};
 
-/// The `machine-health-check` actor, described in [`RECORD`].
+/// The `machine-health-check` actor, described in [`ENTRY`].
 pub(super) static MACHINE_HEALTH_CHECK: BesideEntry =
-    BesideEntry { entry: &RECORD, build: |values| Box::new(NodeRepair::of_machines(values)) };
+    BesideEntry { entry: &ENTRY, build: |values| Box::new(NodeRepair::machine_health_check(values)) };
 
-static RECORD: Entry = Entry {
+static ENTRY: Entry = Entry {
     name: "machine-health-check",
     about: "Cluster API MachineHealthCheck: replaces a Machine whose node is NotReady for 5 minutes or never joins.",
     details: "A MachineHealthCheck first drains an unhealthy node, with no time limit unless `node_drain_timeout` is \
@@ -19,41 +19,41 @@ static RECORD: Entry = Entry {
               time, and only while the remaining etcd members have quorum. If booting takes longer than \
               `node_startup_timeout`, every new Machine is deleted before it can join.",
     settings: &SETTINGS,
-    sources: &[BOOK, "kubernetes-sigs/cluster-api internal/controllers/machinehealthcheck"],
+    sources: &[CLUSTER_API_BOOK, "kubernetes-sigs/cluster-api internal/controllers/machinehealthcheck"],
 };
 
-const BOOK: &str = "The Cluster API Book, Configure a MachineHealthCheck";
-const SPAN: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
+const CLUSTER_API_BOOK: &str = "The Cluster API Book, Configure a MachineHealthCheck";
+const DURATION: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
 
 static SETTINGS: [Setting; 5] = [
     setting(
         "unhealthy_after",
-        SPAN,
+        DURATION,
         "\"300s\"",
         "How long a node's Ready condition must be False or Unknown before remediation (timeout in \
          unhealthyConditions).",
-        BOOK,
+        CLUSTER_API_BOOK,
     ),
     setting(
         "node_startup_timeout",
-        SPAN,
+        DURATION,
         "\"10m\"",
         "How long a new Machine may take to join the cluster before it is replaced (nodeStartupTimeout).",
-        BOOK,
+        CLUSTER_API_BOOK,
     ),
     setting(
         "max_unhealthy",
         Kind::Ratio,
         "1.0",
         "Remediation stops while more than this fraction of a node group is unhealthy (maxUnhealthy).",
-        BOOK,
+        CLUSTER_API_BOOK,
     ),
     setting(
         "node_drain_timeout",
-        SPAN,
+        DURATION,
         "\"0s\"",
         "Time limit for draining an unhealthy node (nodeDrainTimeout); 0s means no limit.",
-        BOOK,
+        CLUSTER_API_BOOK,
     ),
-    setting("masters", Kind::Bool, "false", "Whether control-plane nodes are also remediated.", BOOK),
+    setting("masters", Kind::Bool, "false", "Whether control-plane nodes are also remediated.", CLUSTER_API_BOOK),
 ];

@@ -15,21 +15,25 @@ use crate::world::messages::reported::{Reported, Sight};
 use crate::world::store::NodeReady;
 
 /// The `gke-auto-repair` actor: drains and replaces an unhealthy node.
-pub(super) static GKE_AUTO_REPAIR: BesideEntry =
-    BesideEntry { entry: &GKE, build: |values| Box::new(NodeRepair::new(values, &[Cure::Drain, Cure::Replace])) };
+pub(super) static GKE_AUTO_REPAIR: BesideEntry = BesideEntry {
+    entry: &GKE_ENTRY,
+    build: |values| Box::new(NodeRepair::new(values, &[RepairAction::Drain, RepairAction::Replace])),
+};
 /// The `aks-auto-repair` actor: reboots, then reimages, then replaces an unhealthy node.
 pub(super) static AKS_AUTO_REPAIR: BesideEntry = BesideEntry {
-    entry: &AKS,
+    entry: &AKS_ENTRY,
     build: |values| {
-        let repair = NodeRepair::new(values, &[Cure::Reboot, Cure::Reimage, Cure::Replace]);
-        Box::new(NodeRepair { rounds: AKS_ROUNDS, ..repair })
+        let repair = NodeRepair::new(values, &[RepairAction::Reboot, RepairAction::Reimage, RepairAction::Replace]);
+        Box::new(NodeRepair { rounds: AKS_MAX_REPAIR_ROUNDS, ..repair })
     },
 };
 /// The `eks-auto-repair` actor: drains and replaces an unhealthy node.
-pub(super) static EKS_AUTO_REPAIR: BesideEntry =
-    BesideEntry { entry: &EKS, build: |values| Box::new(NodeRepair::new(values, &[Cure::Drain, Cure::Replace])) };
+pub(super) static EKS_AUTO_REPAIR: BesideEntry = BesideEntry {
+    entry: &EKS_ENTRY,
+    build: |values| Box::new(NodeRepair::new(values, &[RepairAction::Drain, RepairAction::Replace])),
+};
 
-static GKE: Entry = Entry {
+static GKE_ENTRY: Entry = Entry {
     name: "gke-auto-repair",
     about: "GKE node auto-repair: drains (for up to an hour) and recreates a node that is NotReady for 10 minutes.",
     details: "GKE node auto-repair checks only the Ready condition of nodes, including those whose kubelet has stopped \
@@ -39,7 +43,7 @@ static GKE: Entry = Entry {
     settings: &GKE_SETTINGS,
     sources: &[GKE_DOC, "Jetstack, \"How a simple admission webhook lead to a cluster outage\" (2019)"],
 };
-static AKS: Entry = Entry {
+static AKS_ENTRY: Entry = Entry {
     name: "aks-auto-repair",
     about: "AKS node auto-repair: reboots, then reimages, then replaces a node that is NotReady for 10 minutes.",
     details: "AKS node auto-repair does not drain the node, because pods on a NotReady node receive no traffic. After \
@@ -49,7 +53,7 @@ static AKS: Entry = Entry {
     settings: &AKS_SETTINGS,
     sources: &[AKS_DOC],
 };
-static EKS: Entry = Entry {
+static EKS_ENTRY: Entry = Entry {
     name: "eks-auto-repair",
     about: "EKS node auto-repair: drains (for up to 15 minutes) and replaces a node that is NotReady for 30 minutes.",
     details: "EKS node auto-repair stops in a node group with more than five nodes while the fraction of unhealthy \
@@ -61,37 +65,39 @@ static EKS: Entry = Entry {
 const GKE_DOC: &str = "GKE, Auto-repair nodes";
 const AKS_DOC: &str = "AKS, Automatically repair Azure Kubernetes Service (AKS) nodes";
 const EKS_DOC: &str = "EKS user guide, Detect node health issues and enable automatic node repair";
-const SPAN: Kind = Kind::Duration { min: Span::secs(1), max: Span::mins(24 * 60) };
-const UNHEALTHY: &str = "How long a node must be NotReady or stop reporting its status before it is repaired.";
-const DRAIN: &str = "Time limit for draining the node; after it, the instance is deleted even if pods remain.";
-const MOST: &str = "Repairs stop while more than this fraction of a node group is unhealthy.";
-const AT_ONCE: &str = "Maximum number of nodes repaired at the same time.";
-const BETWEEN: &str = "How long to wait for a repair action to take effect before trying the next one.";
+const DURATION: Kind = Kind::Duration { min: Span::secs(1), max: Span::mins(24 * 60) };
+const UNHEALTHY_AFTER_HELP: &str =
+    "How long a node must be NotReady or stop reporting its status before it is repaired.";
+const DRAIN_LIMIT_HELP: &str =
+    "Time limit for draining the node; after it, the instance is deleted even if pods remain.";
+const MAX_UNHEALTHY_HELP: &str = "Repairs stop while more than this fraction of a node group is unhealthy.";
+const CONCURRENCY_HELP: &str = "Maximum number of nodes repaired at the same time.";
+const ACTION_DELAY_HELP: &str = "How long to wait for a repair action to take effect before trying the next one.";
 const COUNT: Kind = Kind::Count { min: 1, max: 100_000 };
 /// Maximum number of times that AKS runs its repair sequence on a node that stays unhealthy. Source: AKS documentation,
 /// node-auto-repair.
-const AKS_ROUNDS: usize = 3;
+const AKS_MAX_REPAIR_ROUNDS: usize = 3;
 /// Polling interval for node health. Estimate: the real tools use a watch, but node conditions are only accurate to
 /// about 10 s.
-const LOOK: Span = Span::secs(10);
+const HEALTH_POLL_INTERVAL: Span = Span::secs(10);
 /// Node groups up to this size are repaired no matter how many of their nodes are unhealthy. Source: EKS user guide.
-const SMALL_GROUP: usize = 5;
+const SMALL_GROUP_MAX_NODES: usize = 5;
 
 static GKE_SETTINGS: [Setting; 5] = [
-    setting("unhealthy_after", SPAN, "\"10m\"", UNHEALTHY, GKE_DOC),
-    setting("drain_limit", SPAN, "\"1h\"", DRAIN, GKE_DOC),
+    setting("unhealthy_after", DURATION, "\"10m\"", UNHEALTHY_AFTER_HELP, GKE_DOC),
+    setting("drain_limit", DURATION, "\"1h\"", DRAIN_LIMIT_HELP, GKE_DOC),
     setting(
         "between",
-        SPAN,
+        DURATION,
         "\"15m\"",
-        BETWEEN,
+        ACTION_DELAY_HELP,
         "rollproof's estimate of the wait between node repair actions: the time to launch and boot an instance",
     ),
     setting(
         "max_unhealthy",
         Kind::Ratio,
         "1.0",
-        MOST,
+        MAX_UNHEALTHY_HELP,
         "GKE, Auto-repair nodes: no limit on the fraction of unhealthy nodes is documented",
     ),
     Setting {
@@ -100,19 +106,19 @@ static GKE_SETTINGS: [Setting; 5] = [
             "at_once",
             COUNT,
             "1",
-            AT_ONCE,
+            CONCURRENCY_HELP,
             "rollproof's estimate of the number of concurrent node repairs: the documentation says only that \"GKE \
              might repair the nodes in parallel\"",
         )
     },
 ];
 static AKS_SETTINGS: [Setting; 4] = [
-    setting("unhealthy_after", SPAN, "\"10m\"", UNHEALTHY, AKS_DOC),
+    setting("unhealthy_after", DURATION, "\"10m\"", UNHEALTHY_AFTER_HELP, AKS_DOC),
     setting(
         "between",
-        SPAN,
+        DURATION,
         "\"10m\"",
-        BETWEEN,
+        ACTION_DELAY_HELP,
         "rollproof's estimate of the wait between node repair actions: as long as a node must be NotReady before the \
          first one",
     ),
@@ -120,32 +126,44 @@ static AKS_SETTINGS: [Setting; 4] = [
         "max_unhealthy",
         Kind::Ratio,
         "1.0",
-        MOST,
+        MAX_UNHEALTHY_HELP,
         "AKS documents no fraction of unhealthy nodes at which auto-repair stops",
     ),
     Setting {
         unit: "nodes",
-        ..setting("at_once", COUNT, "100", AT_ONCE, "AKS documents no limit on the number of concurrent node repairs")
+        ..setting(
+            "at_once",
+            COUNT,
+            "100",
+            CONCURRENCY_HELP,
+            "AKS documents no limit on the number of concurrent node repairs",
+        )
     },
 ];
 static EKS_SETTINGS: [Setting; 5] = [
-    setting("unhealthy_after", SPAN, "\"30m\"", UNHEALTHY, EKS_DOC),
-    setting("drain_limit", SPAN, "\"15m\"", DRAIN, "EKS user guide, managed node groups drain for 15 minutes"),
+    setting("unhealthy_after", DURATION, "\"30m\"", UNHEALTHY_AFTER_HELP, EKS_DOC),
+    setting(
+        "drain_limit",
+        DURATION,
+        "\"15m\"",
+        DRAIN_LIMIT_HELP,
+        "EKS user guide, managed node groups drain for 15 minutes",
+    ),
     setting(
         "between",
-        SPAN,
+        DURATION,
         "\"15m\"",
-        BETWEEN,
+        ACTION_DELAY_HELP,
         "rollproof's estimate of the wait between node repair actions: the time to launch and boot an instance",
     ),
-    setting("max_unhealthy", Kind::Ratio, "0.2", MOST, EKS_DOC),
+    setting("max_unhealthy", Kind::Ratio, "0.2", MAX_UNHEALTHY_HELP, EKS_DOC),
     Setting {
         unit: "nodes",
         ..setting(
             "at_once",
             COUNT,
             "1",
-            AT_ONCE,
+            CONCURRENCY_HELP,
             "rollproof's estimate of the number of concurrent node repairs: one node at a time",
         )
     },
@@ -153,7 +171,7 @@ static EKS_SETTINGS: [Setting; 5] = [
 
 /// A repair action for an unhealthy node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Cure {
+pub(super) enum RepairAction {
     /// Cordons and drains the node.
     Drain,
     /// Reboots the instance.
@@ -166,7 +184,7 @@ pub(super) enum Cure {
 
 /// A node under repair.
 #[derive(Clone, Debug)]
-struct Patient {
+struct NodeUnderRepair {
     node: NodeId,
     /// Index of the next repair action in `cures`.
     next: usize,
@@ -178,7 +196,7 @@ struct Patient {
 /// An actor that repairs nodes based on their Ready condition.
 #[derive(Clone, Debug)]
 pub(super) struct NodeRepair {
-    cures: &'static [Cure],
+    cures: &'static [RepairAction],
     unhealthy_after: Span,
     /// Time after which an instance that has not registered as a node counts as unhealthy. `None` disables this check.
     startup: Option<Span>,
@@ -190,7 +208,7 @@ pub(super) struct NodeRepair {
     at_once: usize,
     masters: bool,
     numbers: OrderNumbers,
-    patients: Vec<Patient>,
+    patients: Vec<NodeUnderRepair>,
     /// Maximum number of times that the repair sequence runs for a slot whose instances never become Ready.
     rounds: usize,
     /// Slots (pool and slot number) that have not had a Ready node since their instance was replaced, with one entry
@@ -201,8 +219,8 @@ pub(super) struct NodeRepair {
 }
 
 impl NodeRepair {
-    fn new(values: &Values, cures: &'static [Cure]) -> NodeRepair {
-        let limit = cures.contains(&Cure::Drain).then(|| values.span("drain_limit"));
+    fn new(values: &Values, cures: &'static [RepairAction]) -> NodeRepair {
+        let limit = cures.contains(&RepairAction::Drain).then(|| values.span("drain_limit"));
         NodeRepair {
             cures,
             unhealthy_after: values.span("unhealthy_after"),
@@ -210,7 +228,7 @@ impl NodeRepair {
             drain: DrainSettings { timeout: limit, ..DrainSettings::new() },
             between: values.span("between"),
             max_unhealthy: values.ratio("max_unhealthy"),
-            small: SMALL_GROUP,
+            small: SMALL_GROUP_MAX_NODES,
             at_once: values.count("at_once") as usize,
             masters: false,
             numbers: OrderNumbers::default(),
@@ -223,10 +241,10 @@ impl NodeRepair {
 
     /// Creates a Cluster API MachineHealthCheck, which also repairs instances that never register and, optionally,
     /// control-plane nodes.
-    pub(super) fn of_machines(values: &Values) -> NodeRepair {
+    pub(super) fn machine_health_check(values: &Values) -> NodeRepair {
         let timeout = Some(values.span("node_drain_timeout")).filter(|timeout| !timeout.is_zero());
         NodeRepair {
-            cures: &[Cure::Drain, Cure::Replace],
+            cures: &[RepairAction::Drain, RepairAction::Replace],
             unhealthy_after: values.span("unhealthy_after"),
             startup: Some(values.span("node_startup_timeout")),
             drain: DrainSettings { timeout, ..DrainSettings::new() },
@@ -243,12 +261,12 @@ impl NodeRepair {
         }
     }
 
-    fn ticks() -> Poll {
-        Poll { phase: Time::ZERO, period: LOOK }
+    fn poll_schedule() -> Poll {
+        Poll { phase: Time::ZERO, period: HEALTH_POLL_INTERVAL }
     }
 
     /// Returns when an unhealthy instance becomes due for repair, or `None` if it is not considered unhealthy.
-    fn due(&self, node: NodeId, seen: &Reported<'_>) -> Option<Time> {
+    fn repair_due_at(&self, node: NodeId, seen: &Reported<'_>) -> Option<Time> {
         match seen.node(node) {
             Some(object) if object.ready == NodeReady::True => None,
             Some(object) => Some(object.ready_since + self.unhealthy_after),
@@ -259,7 +277,7 @@ impl NodeRepair {
         }
     }
 
-    fn watched<'s>(&self, seen: &'s Reported<'_>) -> impl Iterator<Item = NodeId> + use<'s> {
+    fn watched_nodes<'s>(&self, seen: &'s Reported<'_>) -> impl Iterator<Item = NodeId> + use<'s> {
         let masters = self.masters;
         let watches = move |machine: &crate::world::messages::reported::Instance| {
             machine.running && !machine.detached && (masters || machine.pool.is_some())
@@ -267,12 +285,12 @@ impl NodeRepair {
         seen.instances().filter(move |(_, machine)| watches(machine)).map(|(node, _)| node)
     }
 
-    fn know_unborn(&mut self, seen: &Reported<'_>) {
+    fn track_unregistered(&mut self, seen: &Reported<'_>) {
         if self.startup.is_none() {
             return;
         }
         self.unborn.retain(|(node, _)| seen.instance(*node).running && seen.node(*node).is_none());
-        let unborn: Vec<NodeId> = self.watched(seen).filter(|node| seen.node(*node).is_none()).collect();
+        let unborn: Vec<NodeId> = self.watched_nodes(seen).filter(|node| seen.node(*node).is_none()).collect();
         for node in unborn {
             if !self.unborn.iter().any(|(other, _)| *other == node) {
                 self.unborn.push((node, seen.now));
@@ -283,8 +301,8 @@ impl NodeRepair {
     /// Whether so many nodes in this node's group are unhealthy that repairs are suspended.
     fn is_short_circuited(&self, node: NodeId, seen: &Reported<'_>) -> bool {
         let pool = seen.instance(node).pool;
-        let group: Vec<NodeId> = self.watched(seen).filter(|other| seen.instance(*other).pool == pool).collect();
-        let unhealthy = group.iter().filter(|other| self.due(**other, seen).is_some()).count();
+        let group: Vec<NodeId> = self.watched_nodes(seen).filter(|other| seen.instance(*other).pool == pool).collect();
+        let unhealthy = group.iter().filter(|other| self.repair_due_at(**other, seen).is_some()).count();
         let most = group.len() as f64 * self.max_unhealthy.as_f64();
         group.len() > self.small && unhealthy as f64 > most
     }
@@ -292,45 +310,45 @@ impl NodeRepair {
     /// Whether a control-plane node may be replaced: no other one is under repair, and a majority of the remaining etcd
     /// members are healthy. Source: cluster-api `controlplane/kubeadm`, `canSafelyRemoveEtcdMember`,
     /// `checkRetryLimits`.
-    fn spares(&self, master: MasterId, seen: &Reported<'_>) -> bool {
+    fn can_replace_control_plane_node(&self, master: MasterId, seen: &Reported<'_>) -> bool {
         let others = || seen.members.members().filter(|member| *member != master);
         let healthy = others().filter(|member| seen.static_pod(*member, MasterProcess::Etcd).ready).count();
         let alone = !self.patients.iter().any(|patient| seen.instance(patient.node).master.is_some());
         alone && healthy > others().count() / 2
     }
 
-    fn admit(&mut self, turn: &mut Turn<'_, '_>) {
+    fn start_due_repairs(&mut self, turn: &mut Turn<'_, '_>) {
         let (now, seen) = (turn.now(), turn.seen);
-        let watched: Vec<NodeId> = self.watched(seen).collect();
+        let watched: Vec<NodeId> = self.watched_nodes(seen).collect();
         for node in watched {
-            let place = place(node, seen);
+            let place = pool_and_slot(node, seen);
             if seen.node(node).is_some_and(|object| object.ready == NodeReady::True) {
                 self.replaced.retain(|other| *other != place);
             }
             let given_up = self.replaced.iter().filter(|other| **other == place).count() >= self.rounds;
             let known = self.patients.iter().any(|patient| patient.node == node);
-            if seen.instance(node).master.is_some_and(|master| !self.spares(master, seen)) {
+            if seen.instance(node).master.is_some_and(|master| !self.can_replace_control_plane_node(master, seen)) {
                 continue;
             }
-            let due = self.due(node, seen).is_some_and(|due| now >= due);
+            let due = self.repair_due_at(node, seen).is_some_and(|due| now >= due);
             if known || given_up || !due || self.patients.len() >= self.at_once || self.is_short_circuited(node, seen) {
                 continue;
             }
             turn.remark(format!("repairing unhealthy node {}", seen.instance(node).label));
-            self.patients.push(Patient { node, next: 0, drain: None, since: now });
+            self.patients.push(NodeUnderRepair { node, next: 0, drain: None, since: now });
         }
     }
 
-    fn treat(&mut self, turn: &mut Turn<'_, '_>) {
+    fn advance_repairs(&mut self, turn: &mut Turn<'_, '_>) {
         for mut patient in std::mem::take(&mut self.patients) {
-            if self.goes_on(&mut patient, turn) {
+            if self.advance_repair(&mut patient, turn) {
                 self.patients.push(patient);
             }
         }
     }
 
     /// Advances a node's repair. Returns whether the node is still under repair.
-    fn goes_on(&mut self, patient: &mut Patient, turn: &mut Turn<'_, '_>) -> bool {
+    fn advance_repair(&mut self, patient: &mut NodeUnderRepair, turn: &mut Turn<'_, '_>) -> bool {
         let (now, node) = (turn.now(), patient.node);
         loop {
             if !turn.seen.instance(node).running {
@@ -342,15 +360,15 @@ impl NodeRepair {
                     turn.remark(why);
                 }
                 patient.drain = None;
-            } else if self.due(node, turn.seen).is_none() {
+            } else if self.repair_due_at(node, turn.seen).is_none() {
                 // A node that has recovered needs no further repair, unless it was drained.
-                if patient.next > 0 && self.cures[patient.next - 1] == Cure::Drain {
+                if patient.next > 0 && self.cures[patient.next - 1] == RepairAction::Drain {
                     // A drained node is replaced anyway, so fall through to the next action.
                 } else {
                     return false;
                 }
             } else if patient.next > 0
-                && self.cures[patient.next - 1] != Cure::Drain
+                && self.cures[patient.next - 1] != RepairAction::Drain
                 && now < patient.since + self.between
             {
                 return true;
@@ -359,18 +377,18 @@ impl NodeRepair {
             patient.next += 1;
             patient.since = now;
             match cure {
-                Cure::Drain => patient.drain = Some(Drain::cordon_first(node, self.drain)),
-                Cure::Reboot => {
+                RepairAction::Drain => patient.drain = Some(Drain::cordon_first(node, self.drain)),
+                RepairAction::Reboot => {
                     turn.give(Command::Reboot(node));
                     return true;
                 }
-                Cure::Reimage => {
+                RepairAction::Reimage => {
                     turn.give(Command::Reimage(node));
                     return true;
                 }
-                Cure::Replace => {
+                RepairAction::Replace => {
                     turn.give(Command::Terminate(node));
-                    self.replaced.push(place(node, turn.seen));
+                    self.replaced.push(pool_and_slot(node, turn.seen));
                     // The node stays under repair until its instance is gone.
                     return true;
                 }
@@ -378,9 +396,9 @@ impl NodeRepair {
         }
     }
 
-    fn arm(&self, turn: &mut Turn<'_, '_>) {
+    fn register_wakeups(&self, turn: &mut Turn<'_, '_>) {
         let (now, seen) = (turn.now(), turn.seen);
-        turn.poll(Self::ticks(), Sight::Machines);
+        turn.poll(Self::poll_schedule(), Sight::Machines);
         let mut next = Time::NEVER;
         for patient in &self.patients {
             match &patient.drain {
@@ -389,19 +407,19 @@ impl NodeRepair {
                 None => {}
             }
         }
-        for due in self.watched(seen).filter_map(|node| self.due(node, seen)) {
+        for due in self.watched_nodes(seen).filter_map(|node| self.repair_due_at(node, seen)) {
             if due > now {
                 next = next.min(due);
             }
         }
         if next < Time::NEVER {
-            turn.until(Self::ticks().from(next).max(Self::ticks().after(now)));
+            turn.until(Self::poll_schedule().from(next).max(Self::poll_schedule().after(now)));
         }
     }
 }
 
 /// Returns an instance's pool and slot number, which its replacement inherits.
-fn place(node: NodeId, seen: &Reported<'_>) -> (Option<PoolId>, u32) {
+fn pool_and_slot(node: NodeId, seen: &Reported<'_>) -> (Option<PoolId>, u32) {
     let machine = seen.instance(node);
     (machine.pool, machine.slot)
 }
@@ -411,14 +429,14 @@ impl Actor for NodeRepair {
         let mut numbers = self.numbers;
         let mut turn = Turn::new(seen, answers, orders, &mut numbers);
         if seen.api.is_ok() {
-            self.know_unborn(seen);
-            self.treat(&mut turn);
-            if Self::ticks().ticks_at(seen.now) {
-                self.admit(&mut turn);
-                self.treat(&mut turn);
+            self.track_unregistered(seen);
+            self.advance_repairs(&mut turn);
+            if Self::poll_schedule().ticks_at(seen.now) {
+                self.start_due_repairs(&mut turn);
+                self.advance_repairs(&mut turn);
             }
         }
-        self.arm(&mut turn);
+        self.register_wakeups(&mut turn);
         let wait = turn.wait;
         self.numbers = numbers;
         wait

@@ -10,11 +10,11 @@ use crate::world::messages::command::{Answer, Command};
 use crate::world::messages::reported::{Reported, Sight};
 use crate::world::store::{NodeObject, NodeReady};
 
-/// The `out-of-service` actor, described in [`RECORD`].
+/// The `out-of-service` actor, described in [`ENTRY`].
 pub(super) static OUT_OF_SERVICE: BesideEntry =
-    BesideEntry { entry: &RECORD, build: |values| Box::new(OutOfService::new(values)) };
+    BesideEntry { entry: &ENTRY, build: |values| Box::new(OutOfServiceTainter::new(values)) };
 
-static RECORD: Entry = Entry {
+static ENTRY: Entry = Entry {
     name: "out-of-service",
     about: "Applies the out-of-service taint to a node that is down, so its pods and volumes can move elsewhere.",
     details: "From Kubernetes 1.26, pods on a node with the out-of-service taint are force-deleted and its volumes are \
@@ -27,36 +27,36 @@ static RECORD: Entry = Entry {
 };
 
 const DOC: &str = "Kubernetes documentation, Non-graceful node shutdown handling";
-const SPAN: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
+const DURATION: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
 /// Polling interval for node health. Estimate.
-const LOOK: Span = Span::secs(10);
+const HEALTH_POLL_INTERVAL: Span = Span::secs(10);
 
 static SETTINGS: [Setting; 1] = [setting(
     "unhealthy_after",
-    SPAN,
+    DURATION,
     "\"300s\"",
     "How long a node must be NotReady before it gets the out-of-service taint.",
     "Node Healthcheck Operator, unhealthyConditions: 300 s in its examples",
 )];
 
 #[derive(Clone, Debug)]
-struct OutOfService {
+struct OutOfServiceTainter {
     unhealthy_after: Span,
     numbers: OrderNumbers,
 }
 
-impl OutOfService {
-    fn new(values: &Values) -> OutOfService {
-        OutOfService { unhealthy_after: values.span("unhealthy_after"), numbers: OrderNumbers::default() }
+impl OutOfServiceTainter {
+    fn new(values: &Values) -> OutOfServiceTainter {
+        OutOfServiceTainter { unhealthy_after: values.span("unhealthy_after"), numbers: OrderNumbers::default() }
     }
 
     /// Returns when the node is due to be tainted, or `None` if it is Ready or already tainted.
-    fn due(&self, object: &NodeObject) -> Option<Time> {
+    fn taint_due_at(&self, object: &NodeObject) -> Option<Time> {
         (object.ready != NodeReady::True && !object.out_of_service).then(|| object.ready_since + self.unhealthy_after)
     }
 }
 
-impl Actor for OutOfService {
+impl Actor for OutOfServiceTainter {
     fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
         let mut numbers = self.numbers;
         let mut turn = Turn::new(seen, answers, orders, &mut numbers);
@@ -64,7 +64,7 @@ impl Actor for OutOfService {
         if seen.api.is_ok() {
             for (node, machine) in seen.instances() {
                 let Some(object) = seen.node(node) else { continue };
-                match self.due(object) {
+                match self.taint_due_at(object) {
                     Some(due) if due <= seen.now => {
                         turn.remark(format!("node {} is down; applying the out-of-service taint", machine.label));
                         turn.give(Command::TaintOutOfService(node));
@@ -77,7 +77,7 @@ impl Actor for OutOfService {
                 }
             }
         }
-        turn.poll(Poll { phase: Time::ZERO, period: LOOK }, Sight::Machines);
+        turn.poll(Poll { phase: Time::ZERO, period: HEALTH_POLL_INTERVAL }, Sight::Machines);
         if next != Time::NEVER {
             turn.until(next);
         }

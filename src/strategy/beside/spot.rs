@@ -15,13 +15,13 @@ use crate::world::purpose::Purpose;
 
 /// The `ec2-spot` actor: Amazon EC2 Spot interruptions.
 pub(super) static EC2_SPOT: BesideEntry =
-    BesideEntry { entry: &EC2, build: |values| Box::new(Interruptions::new(values)) };
+    BesideEntry { entry: &EC2_ENTRY, build: |values| Box::new(SpotInterruptions::new(values)) };
 /// The `gce-spot` actor: Compute Engine Spot VM preemptions.
 pub(super) static GCE_SPOT: BesideEntry =
-    BesideEntry { entry: &GCE, build: |values| Box::new(Interruptions::new(values)) };
+    BesideEntry { entry: &GCE_ENTRY, build: |values| Box::new(SpotInterruptions::new(values)) };
 /// The `azure-spot` actor: Azure Spot VM evictions.
 pub(super) static AZURE_SPOT: BesideEntry =
-    BesideEntry { entry: &AZURE, build: |values| Box::new(Interruptions::new(values)) };
+    BesideEntry { entry: &AZURE_ENTRY, build: |values| Box::new(SpotInterruptions::new(values)) };
 
 const DETAILS: &str = "Spot interruptions hit one random worker node at a time from the node pools being upgraded. \
                        The first interruption notice comes at the time set in `first`, and later ones at the interval \
@@ -29,7 +29,7 @@ const DETAILS: &str = "Spot interruptions hit one random worker node at a time f
                        respecting PodDisruptionBudgets. When the notice period ends, the instance is terminated even \
                        if pods remain, and its node group launches a replacement.";
 
-static EC2: Entry = Entry {
+static EC2_ENTRY: Entry = Entry {
     name: "ec2-spot",
     about: "EC2 Spot interruptions: the node is drained during a two-minute notice, then terminated.",
     details: DETAILS,
@@ -39,14 +39,14 @@ static EC2: Entry = Entry {
         "aws/aws-node-termination-handler README; EKS managed node groups and Karpenter do the same",
     ],
 };
-static GCE: Entry = Entry {
+static GCE_ENTRY: Entry = Entry {
     name: "gce-spot",
     about: "Compute Engine Spot VM preemption: 30 s notice, of which pods get 15 s to shut down.",
     details: DETAILS,
     settings: &GCE_SETTINGS,
     sources: &["GKE documentation, Spot VMs: graceful node shutdown, 15 s for non-critical pods"],
 };
-static AZURE: Entry = Entry {
+static AZURE_ENTRY: Entry = Entry {
     name: "azure-spot",
     about: "Azure Spot VM eviction: 30 s notice, during which AKS does not drain the node by itself.",
     details: DETAILS,
@@ -61,16 +61,22 @@ static GCE_SETTINGS: [Setting; 4] =
 static AZURE_SETTINGS: [Setting; 4] = settings(("\"30s\"", "Azure documentation, Scheduled Events: Preempt"), "false");
 
 const fn settings(notice: (&'static str, &'static str), handled: &'static str) -> [Setting; 4] {
-    const SPAN: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
-    const OFTEN: Kind = Kind::Duration { min: Span::mins(1), max: Span::mins(24 * 60) };
-    const WHEN: &str = "rollproof's choice: spot interruptions are timed to occur during an upgrade, because real \
-                        ones are unpredictable";
+    const DURATION: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
+    const INTERVAL: Kind = Kind::Duration { min: Span::mins(1), max: Span::mins(24 * 60) };
+    const TIMING_SOURCE: &str = "rollproof's choice: spot interruptions are timed to occur during an upgrade, because \
+                        real ones are unpredictable";
     [
-        setting("first", SPAN, "\"5m\"", "Time from the start of the run to the first spot interruption notice.", WHEN),
-        setting("every", OFTEN, "\"30m\"", "Time between spot interruption notices.", WHEN),
+        setting(
+            "first",
+            DURATION,
+            "\"5m\"",
+            "Time from the start of the run to the first spot interruption notice.",
+            TIMING_SOURCE,
+        ),
+        setting("every", INTERVAL, "\"30m\"", "Time between spot interruption notices.", TIMING_SOURCE),
         setting(
             "notice",
-            SPAN,
+            DURATION,
             notice.0,
             "Time from the interruption notice until the instance is terminated.",
             notice.1,
@@ -87,27 +93,27 @@ const fn settings(notice: (&'static str, &'static str), handled: &'static str) -
 
 /// An instance that has received an interruption notice.
 #[derive(Clone, Debug)]
-struct Taken {
+struct InterruptedNode {
     node: NodeId,
     until: Time,
     drain: Option<Drain>,
 }
 
 #[derive(Clone, Debug)]
-struct Interruptions {
+struct SpotInterruptions {
     next: Time,
     every: Span,
     notice: Span,
     handled: bool,
     /// Number of notices so far, which indexes the random samples that pick the nodes.
     count: u64,
-    taken: Vec<Taken>,
+    taken: Vec<InterruptedNode>,
     numbers: OrderNumbers,
 }
 
-impl Interruptions {
-    fn new(values: &Values) -> Interruptions {
-        Interruptions {
+impl SpotInterruptions {
+    fn new(values: &Values) -> SpotInterruptions {
+        SpotInterruptions {
             next: Time::ZERO + values.span("first"),
             every: values.span("every"),
             notice: values.span("notice"),
@@ -119,7 +125,7 @@ impl Interruptions {
     }
 
     /// Sends an interruption notice to a random worker and schedules the next notice.
-    fn notify(&mut self, turn: &mut Turn<'_, '_>) {
+    fn send_notice(&mut self, turn: &mut Turn<'_, '_>) {
         let (now, seen) = (turn.now(), turn.seen);
         let upgraded = |node: &NodeId| seen.instance(*node).pool.is_some_and(|pool| seen.spec.pools[pool].upgrade);
         let runs = |node: &NodeId| seen.instance(*node).running && !self.taken.iter().any(|taken| taken.node == *node);
@@ -138,11 +144,11 @@ impl Interruptions {
         ));
         let settings = DrainSettings { timeout: Some(self.notice), ..DrainSettings::new() };
         let drain = self.handled.then(|| Drain::cordon_first(node, settings));
-        self.taken.push(Taken { node, until: now + self.notice, drain });
+        self.taken.push(InterruptedNode { node, until: now + self.notice, drain });
     }
 
     /// Advances the drains, and terminates each instance whose notice period has ended.
-    fn take(&mut self, turn: &mut Turn<'_, '_>) {
+    fn drain_and_terminate(&mut self, turn: &mut Turn<'_, '_>) {
         let now = turn.now();
         for mut taken in std::mem::take(&mut self.taken) {
             if now >= taken.until {
@@ -157,14 +163,14 @@ impl Interruptions {
     }
 }
 
-impl Actor for Interruptions {
+impl Actor for SpotInterruptions {
     fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
         let mut numbers = self.numbers;
         let mut turn = Turn::new(seen, answers, orders, &mut numbers);
         if turn.now() >= self.next {
-            self.notify(&mut turn);
+            self.send_notice(&mut turn);
         }
-        self.take(&mut turn);
+        self.drain_and_terminate(&mut turn);
         turn.until(self.next);
         for taken in &self.taken {
             turn.until(taken.until);

@@ -4,13 +4,13 @@
 //! If the target version differs, the script installs it while the processes are stopped. Containers keep running
 //! without their kubelet and container runtime. The script exits at the first failed command, as with `set -e`.
 
-mod master;
+mod control_plane;
 mod worker;
 
 use super::actor::{Actor, Orders, Wait};
 use super::drain::{DrainSettings, GONE_POLL};
 use super::entry::{StrategyEntry, Target};
-use super::shell::{COMMAND_TIME, DELETE_EMPTYDIR_DATA, DRAIN_BY, FORCE, RETRY_TIME, of_a_script, typed_drain};
+use super::shell::{COMMAND_TIME, DELETE_EMPTYDIR_DATA, DRAIN_BY, FORCE, RETRY_TIME, delay_if_scripted, typed_drain};
 use super::start::{START, waits_for};
 use super::turn::{OrderNumbers, Turn};
 use crate::base::{ColdSort, Span};
@@ -19,13 +19,13 @@ use crate::engine::Dist;
 use crate::world::messages::command::Answer;
 use crate::world::messages::disturbance::Signal;
 use crate::world::messages::reported::Reported;
-use master::MasterTurn;
-use worker::WorkerTurn;
+use control_plane::ControlPlaneRestart;
+use worker::WorkerRestart;
 
 /// The `by-hand` strategy.
 pub static BY_HAND: StrategyEntry = StrategyEntry {
     entry: &ENTRY,
-    build: |values| Box::new(ByHand::of(values)),
+    build: |values| Box::new(RestartScript::of(values)),
     target: Target::Welcome,
     hides_etcd: false,
 };
@@ -44,11 +44,17 @@ static ENTRY: Entry = Entry {
     sources: &["Kubernetes documentation, \"Upgrading kubeadm clusters\": the same steps with different tools"],
 };
 
-const OURS: &str = "rollproof's estimate of how long a node's processes stay stopped: the time to install a package";
-const SPAN: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
+const DOWNTIME_ESTIMATE: &str =
+    "rollproof's estimate of how long a node's processes stay stopped: the time to install a package";
+const DURATION: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
 
-const fn span(key: &'static str, default: &'static str, about: &'static str, source: &'static str) -> Setting {
-    Setting { key, about, kind: SPAN, default, unit: "", source }
+const fn duration_setting(
+    key: &'static str,
+    default: &'static str,
+    about: &'static str,
+    source: &'static str,
+) -> Setting {
+    Setting { key, about, kind: DURATION, default, unit: "", source }
 }
 
 static SETTINGS: [Setting; 17] = [
@@ -74,13 +80,13 @@ static SETTINGS: [Setting; 17] = [
         unit: "",
         source: "systemd.kill(5), KillSignal",
     },
-    span(
+    duration_setting(
         "master_down",
         "\"10s\"",
         "Time from stopping the first process on a control-plane node until its processes are started again.",
-        OURS,
+        DOWNTIME_ESTIMATE,
     ),
-    span(
+    duration_setting(
         "master_exit",
         "\"0s\"",
         "How long control-plane processes may take to exit before they are killed. With 0s the upgrade script does \
@@ -96,7 +102,7 @@ static SETTINGS: [Setting; 17] = [
         unit: "",
         source: "systemd.unit(5), After: units are stopped in the reverse of their start order",
     },
-    span(
+    duration_setting(
         "master_pause",
         "\"12s\"",
         "Pause after starting a control-plane node's processes, before moving to the next node.",
@@ -110,7 +116,7 @@ static SETTINGS: [Setting; 17] = [
         unit: "",
         source: "Kubernetes documentation, \"Upgrading Linux nodes\"",
     },
-    span(
+    duration_setting(
         "drain_timeout",
         "\"0s\"",
         "Time limit for draining a node (kubectl drain --timeout); 0s means no limit.",
@@ -118,19 +124,19 @@ static SETTINGS: [Setting; 17] = [
     ),
     FORCE,
     DELETE_EMPTYDIR_DATA,
-    span(
+    duration_setting(
         "worker_down",
         "\"5s\"",
         "Time from stopping a worker's processes until the first one is started again.",
-        OURS,
+        DOWNTIME_ESTIMATE,
     ),
-    span(
+    duration_setting(
         "service_start",
         "\"1s\"",
         "Wait after starting each service on a worker: the container runtime, the kubelet and kube-proxy.",
         "containerd containerd.service: Type=notify, signaled once all plugins are loaded",
     ),
-    span(
+    duration_setting(
         "worker_pause",
         "\"2s\"",
         "Pause after uncordoning a worker, before moving to the next one.",
@@ -160,36 +166,36 @@ struct Settings {
 
 /// The actor that runs the script.
 #[derive(Clone, Debug)]
-struct ByHand {
+struct RestartScript {
     settings: Settings,
     masters: bool,
     workers: bool,
     numbers: OrderNumbers,
-    stage: Stage,
+    stage: State,
 }
 
 #[derive(Clone, Debug)]
-enum Stage {
+enum State {
     Before,
     /// Processing the remaining nodes, which are in reverse order: the last is the current one.
-    Walking(Vec<MachineTurn>),
+    Walking(Vec<NodeRestart>),
     Over,
 }
 
 #[derive(Clone, Debug)]
-enum MachineTurn {
-    Master(MasterTurn),
-    Worker(WorkerTurn),
+enum NodeRestart {
+    Master(ControlPlaneRestart),
+    Worker(WorkerRestart),
 }
 
-impl Actor for ByHand {
+impl Actor for RestartScript {
     fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
         let mut numbers = self.numbers;
         let mut turn = Turn::new(seen, answers, orders, &mut numbers);
-        if matches!(self.stage, Stage::Before) && !waits_for(self.settings.start, &mut turn) {
-            self.stage = Stage::Walking(self.turns(seen));
+        if matches!(self.stage, State::Before) && !waits_for(self.settings.start, &mut turn) {
+            self.stage = State::Walking(self.plan_restarts(seen));
         }
-        self.walk(&mut turn);
+        self.advance_restarts(&mut turn);
         let wait = turn.wait;
         self.numbers = numbers;
         wait
@@ -200,13 +206,13 @@ impl Actor for ByHand {
     }
 }
 
-impl ByHand {
-    fn of(values: &Values) -> ByHand {
+impl RestartScript {
+    fn of(values: &Values) -> RestartScript {
         let timeout = Some(values.span("drain_timeout")).filter(|timeout| !timeout.is_zero());
         let half = values.choice("half");
         let command_time = values.dist("command_time");
-        let each = of_a_script(values.choice("drain_by"), command_time);
-        let retry_time = of_a_script(values.choice("drain_by"), values.dist("retry_time"));
+        let each = delay_if_scripted(values.choice("drain_by"), command_time);
+        let retry_time = delay_if_scripted(values.choice("drain_by"), values.dist("retry_time"));
         let settings = Settings {
             start: values.span("start"),
             command_time,
@@ -227,33 +233,32 @@ impl ByHand {
             worker_pause: values.span("worker_pause"),
         };
         let (masters, workers) = (half != "workers", half != "masters");
-        ByHand { settings, masters, workers, numbers: OrderNumbers::default(), stage: Stage::Before }
+        RestartScript { settings, masters, workers, numbers: OrderNumbers::default(), stage: State::Before }
     }
 
     /// Lists the nodes to process, reversed for use as a stack: control-plane nodes by slot, then each pool's workers
     /// by slot.
-    fn turns(&self, seen: &Reported<'_>) -> Vec<MachineTurn> {
+    fn plan_restarts(&self, seen: &Reported<'_>) -> Vec<NodeRestart> {
         let mut machines: Vec<_> = seen.instances().filter(|(_, machine)| machine.running).collect();
         machines.cold_sort_by_key(|(node, machine)| (machine.pool, machine.slot, *node));
         let turn =
             |(node, machine): (_, &crate::world::messages::reported::Instance)| match (machine.master, machine.pool) {
-                (Some(master), _) => {
-                    (self.masters && !seen.workers_only).then(|| MachineTurn::Master(MasterTurn::new(master, node)))
-                }
+                (Some(master), _) => (self.masters && !seen.workers_only)
+                    .then(|| NodeRestart::Master(ControlPlaneRestart::new(master, node))),
                 (None, Some(pool)) => (self.workers && seen.spec.pools[pool].upgrade)
-                    .then(|| MachineTurn::Worker(WorkerTurn::new(node, machine.label.clone()))),
+                    .then(|| NodeRestart::Worker(WorkerRestart::new(node, machine.label.clone()))),
                 (None, None) => None,
             };
         machines.into_iter().rev().filter_map(turn).collect()
     }
 
-    fn walk(&mut self, turn: &mut Turn<'_, '_>) {
-        let Stage::Walking(turns) = &mut self.stage else { return };
+    fn advance_restarts(&mut self, turn: &mut Turn<'_, '_>) {
+        let State::Walking(turns) = &mut self.stage else { return };
         let mut result = None;
         while let Some(machine) = turns.last_mut() {
             result = match machine {
-                MachineTurn::Master(master) => master.step(&self.settings, turn).then_some(Ok(())),
-                MachineTurn::Worker(worker) => worker.step(&self.settings, turn),
+                NodeRestart::Master(master) => master.step(&self.settings, turn).then_some(Ok(())),
+                NodeRestart::Worker(worker) => worker.step(&self.settings, turn),
             };
             match &result {
                 Some(Ok(())) => turns.pop(),
@@ -263,10 +268,10 @@ impl ByHand {
         let ended = match (turns.last(), result) {
             (_, Some(Err(why))) => Err(why),
             (None, _) => Ok(()),
-            (Some(MachineTurn::Master(master)), _) => return master.arm(&self.settings, turn),
-            (Some(MachineTurn::Worker(worker)), _) => return worker.arm(turn),
+            (Some(NodeRestart::Master(master)), _) => return master.register_wakeups(&self.settings, turn),
+            (Some(NodeRestart::Worker(worker)), _) => return worker.register_wakeups(turn),
         };
-        self.stage = Stage::Over;
+        self.stage = State::Over;
         turn.orders.ended = Some(ended);
     }
 }

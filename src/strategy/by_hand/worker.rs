@@ -4,7 +4,7 @@ use super::Settings;
 use crate::base::{Span, Time};
 use crate::strategy::actor::{NotYet, Poll};
 use crate::strategy::drain::Drain;
-use crate::strategy::shell::Launch;
+use crate::strategy::shell::CommandStartup;
 use crate::strategy::turn::Turn;
 use crate::world::ids::NodeId;
 use crate::world::messages::command::{Command, NodeProcess};
@@ -17,29 +17,29 @@ const READY_POLL: Span = Span::secs(1);
 
 /// A worker's processes in stop order. `None` is the container runtime; stopping it has no simulated effect, because
 /// its containers keep running.
-const STOPPED: [Option<NodeProcess>; 3] = [Some(NodeProcess::Proxy), Some(NodeProcess::Kubelet), None];
+const STOP_ORDER: [Option<NodeProcess>; 3] = [Some(NodeProcess::Proxy), Some(NodeProcess::Kubelet), None];
 
 /// The state machine that restarts or upgrades one worker.
 #[derive(Clone, Debug)]
-pub(super) struct WorkerTurn {
+pub(super) struct WorkerRestart {
     node: NodeId,
     label: String,
     phase: Option<StepPhase>,
     /// Startup delay of the current shell command.
-    launch: Launch,
-    stage: Stage,
+    launch: CommandStartup,
+    stage: State,
 }
 
 #[derive(Clone, Debug)]
-enum Stage {
+enum State {
     Begin,
     Drain(Drain),
-    /// Stopping the processes; this many entries of [`STOPPED`] are done.
+    /// Stopping the processes; this many entries of [`STOP_ORDER`] are done.
     Stop(usize),
     /// Waiting until `at`, then continuing with `then`.
     Until {
         at: Time,
-        then: Then,
+        then: NextAction,
     },
     /// Polling until the node is Ready.
     Ready {
@@ -53,7 +53,7 @@ enum Stage {
 
 /// The action that follows a fixed wait in a worker's restart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Then {
+enum NextAction {
     /// Installs the new version, if any, and starts the container runtime.
     Runtime,
     /// Starts the kubelet.
@@ -66,33 +66,33 @@ enum Then {
     Over,
 }
 
-impl Then {
+impl NextAction {
     /// Whether the action runs a shell command and therefore has a startup delay.
     fn is_command(self) -> bool {
         match self {
-            Then::Runtime | Then::Kubelet | Then::Proxy | Then::Look => true,
-            Then::Over => false,
+            NextAction::Runtime | NextAction::Kubelet | NextAction::Proxy | NextAction::Look => true,
+            NextAction::Over => false,
         }
     }
 }
 
-impl WorkerTurn {
-    pub(super) fn new(node: NodeId, label: String) -> WorkerTurn {
-        WorkerTurn { node, label, phase: None, launch: Launch::default(), stage: Stage::Begin }
+impl WorkerRestart {
+    pub(super) fn new(node: NodeId, label: String) -> WorkerRestart {
+        WorkerRestart { node, label, phase: None, launch: CommandStartup::default(), stage: State::Begin }
     }
 
     /// Advances the worker's restart as far as possible. Returns the result once it has finished.
     pub(super) fn step(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> Option<Result<(), String>> {
         loop {
-            match self.next(settings, turn) {
+            match self.next_state(settings, turn) {
                 None => return None,
-                Some(Ok(Stage::Over)) => {
-                    self.enter(None, turn);
+                Some(Ok(State::Over)) => {
+                    self.enter_phase(None, turn);
                     return Some(Ok(()));
                 }
                 Some(Ok(stage)) => self.stage = stage,
                 Some(Err(why)) => {
-                    self.enter(None, turn);
+                    self.enter_phase(None, turn);
                     return Some(Err(why));
                 }
             }
@@ -100,105 +100,105 @@ impl WorkerTurn {
     }
 
     /// Returns the next stage or the script's error, or `None` if the script has to wait.
-    fn next(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> Option<Result<Stage, String>> {
+    fn next_state(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> Option<Result<State, String>> {
         let (now, ready) = (turn.now(), self.is_ready(turn));
         let stage = match &mut self.stage {
-            Stage::Begin => match settings.drain {
+            State::Begin => match settings.drain {
                 Some(how) => {
-                    self.enter(Some(StepPhase::Draining), turn);
-                    if !self.launch.is_through(settings.command_time, turn) {
+                    self.enter_phase(Some(StepPhase::Draining), turn);
+                    if !self.launch.has_elapsed(settings.command_time, turn) {
                         return None;
                     }
-                    Stage::Drain(Drain::cordon_first(self.node, how))
+                    State::Drain(Drain::cordon_first(self.node, how))
                 }
-                None => Stage::Stop(0),
+                None => State::Stop(0),
             },
-            Stage::Drain(drain) => {
+            State::Drain(drain) => {
                 let drained = drain.step(turn)?;
                 turn.remark(drained.told(&self.label));
                 match drained.failure(&self.label, turn.seen) {
-                    None => Stage::Stop(0),
+                    None => State::Stop(0),
                     Some(why) => return Some(Err(why)),
                 }
             }
-            Stage::Stop(stopped) => {
+            State::Stop(stopped) => {
                 let stopped = *stopped;
-                self.stop(stopped, settings, turn)?
+                self.stop_next_process(stopped, settings, turn)?
             }
-            Stage::Until { at, then } if now >= *at => {
+            State::Until { at, then } if now >= *at => {
                 let then = *then;
-                if then == Then::Look {
-                    self.enter(Some(StepPhase::Joining), turn);
+                if then == NextAction::Look {
+                    self.enter_phase(Some(StepPhase::Joining), turn);
                 }
-                if then.is_command() && !self.launch.is_through(settings.command_time, turn) {
+                if then.is_command() && !self.launch.has_elapsed(settings.command_time, turn) {
                     return None;
                 }
-                self.waited(then, settings, turn)
+                self.perform_action(then, settings, turn)
             }
-            Stage::Ready { looks } if looks.ticks_at(now) && ready => match settings.drain {
+            State::Ready { looks } if looks.ticks_at(now) && ready => match settings.drain {
                 Some(_) => {
-                    self.enter(None, turn);
-                    Stage::Uncordon
+                    self.enter_phase(None, turn);
+                    State::Uncordon
                 }
-                None => Stage::Settle,
+                None => State::Settle,
             },
-            Stage::Uncordon => {
-                if !self.launch.is_through(settings.command_time, turn) {
+            State::Uncordon => {
+                if !self.launch.has_elapsed(settings.command_time, turn) {
                     return None;
                 }
-                Stage::Uncordoning(turn.give(Command::Uncordon(self.node)))
+                State::Uncordoning(turn.give(Command::Uncordon(self.node)))
             }
-            Stage::Uncordoning(order) => match turn.answer(*order)? {
-                Ok(()) => Stage::Settle,
+            State::Uncordoning(order) => match turn.answer(*order)? {
+                Ok(()) => State::Settle,
                 Err(error) => return Some(Err(format!("unable to uncordon node {}: {}", self.label, error.name()))),
             },
-            Stage::Settle => {
-                self.enter(Some(StepPhase::Soak), turn);
-                Stage::Until { at: now + settings.worker_pause, then: Then::Over }
+            State::Settle => {
+                self.enter_phase(Some(StepPhase::Soak), turn);
+                State::Until { at: now + settings.worker_pause, then: NextAction::Over }
             }
-            Stage::Until { .. } | Stage::Ready { .. } | Stage::Over => return None,
+            State::Until { .. } | State::Ready { .. } | State::Over => return None,
         };
         Some(Ok(stage))
     }
 
     /// Performs the action `then` after a fixed wait and returns the next stage.
-    fn waited(&self, then: Then, settings: &Settings, turn: &mut Turn<'_, '_>) -> Stage {
+    fn perform_action(&self, then: NextAction, settings: &Settings, turn: &mut Turn<'_, '_>) -> State {
         let start = |process| Command::StartNodeProcess { node: self.node, process };
         let at = turn.now() + settings.service_start;
         match then {
-            Then::Runtime => {
-                self.install(turn);
-                Stage::Until { at, then: Then::Kubelet }
+            NextAction::Runtime => {
+                self.install_new_version(turn);
+                State::Until { at, then: NextAction::Kubelet }
             }
-            Then::Kubelet => {
+            NextAction::Kubelet => {
                 turn.give(start(NodeProcess::Kubelet));
-                Stage::Until { at, then: Then::Proxy }
+                State::Until { at, then: NextAction::Proxy }
             }
-            Then::Proxy => {
+            NextAction::Proxy => {
                 turn.give(start(NodeProcess::Proxy));
-                Stage::Until { at, then: Then::Look }
+                State::Until { at, then: NextAction::Look }
             }
-            Then::Look => Stage::Ready { looks: Poll { phase: turn.now(), period: READY_POLL } },
-            Then::Over => Stage::Over,
+            NextAction::Look => State::Ready { looks: Poll { phase: turn.now(), period: READY_POLL } },
+            NextAction::Over => State::Over,
         }
     }
 
     /// Stops the next process once its shell command's startup delay has passed, and returns the next stage.
-    fn stop(&mut self, stopped: usize, settings: &Settings, turn: &mut Turn<'_, '_>) -> Option<Stage> {
-        self.enter(Some(StepPhase::Transition), turn);
-        let Some(process) = STOPPED.get(stopped) else {
-            return Some(Stage::Until { at: turn.now() + settings.worker_down, then: Then::Runtime });
+    fn stop_next_process(&mut self, stopped: usize, settings: &Settings, turn: &mut Turn<'_, '_>) -> Option<State> {
+        self.enter_phase(Some(StepPhase::Transition), turn);
+        let Some(process) = STOP_ORDER.get(stopped) else {
+            return Some(State::Until { at: turn.now() + settings.worker_down, then: NextAction::Runtime });
         };
-        if !self.launch.is_through(settings.command_time, turn) {
+        if !self.launch.has_elapsed(settings.command_time, turn) {
             return None;
         }
         if let Some(process) = *process {
             turn.give(Command::StopNodeProcess { node: self.node, process });
         }
-        Some(Stage::Stop(stopped + 1))
+        Some(State::Stop(stopped + 1))
     }
 
-    fn install(&self, turn: &mut Turn<'_, '_>) {
+    fn install_new_version(&self, turn: &mut Turn<'_, '_>) {
         let version = turn.seen.goal.nodes;
         if turn.seen.instance(self.node).version != version {
             turn.give(Command::Install { node: self.node, version });
@@ -212,17 +212,17 @@ impl WorkerTurn {
     }
 
     /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
-    pub(super) fn arm(&self, turn: &mut Turn<'_, '_>) {
-        if self.launch.arm(turn) {
+    pub(super) fn register_wakeups(&self, turn: &mut Turn<'_, '_>) {
+        if self.launch.register_wakeup(turn) {
             return;
         }
         match &self.stage {
-            Stage::Drain(drain) => drain.arm(turn),
-            Stage::Until { at, .. } => {
+            State::Drain(drain) => drain.arm(turn),
+            State::Until { at, .. } => {
                 turn.until(*at);
                 turn.blocked(NotYet::Pause);
             }
-            Stage::Ready { looks } => {
+            State::Ready { looks } => {
                 turn.blocked(NotYet::Gate(format!("node {} is not Ready", self.label)));
                 turn.poll(*looks, Sight::Machines);
                 // A change already seen between two polls is not notified again, so set a timer for the next poll.
@@ -230,7 +230,7 @@ impl WorkerTurn {
                     turn.until(looks.after(turn.now()));
                 }
             }
-            Stage::Begin | Stage::Stop(_) | Stage::Uncordon | Stage::Uncordoning(_) | Stage::Settle | Stage::Over => {
+            State::Begin | State::Stop(_) | State::Uncordon | State::Uncordoning(_) | State::Settle | State::Over => {
                 if turn.seen.api.is_err() {
                     turn.blocked(NotYet::ApiSilent);
                 }
@@ -238,7 +238,7 @@ impl WorkerTurn {
         }
     }
 
-    fn enter(&mut self, phase: Option<StepPhase>, turn: &mut Turn<'_, '_>) {
+    fn enter_phase(&mut self, phase: Option<StepPhase>, turn: &mut Turn<'_, '_>) {
         if self.phase == phase {
             return;
         }

@@ -5,8 +5,8 @@
 
 use super::analysis::{MAX_ERRORS, MAX_P99, Running, Series, Verdict, WINDOW, series_check};
 use super::argo_settings::{
-    ABORT_SCALE_DOWN_DELAY, COUNT, ERROR_LIMIT, FAILURE_LIMIT, INTERVAL, PROGRESS_DEADLINE, PROGRESS_DEADLINE_ABORT,
-    SCALE_DOWN_DELAY, series,
+    ABORT_SCALE_DOWN_DELAY, ERROR_LIMIT, FAILURE_LIMIT, INTERVAL, MEASUREMENT_COUNT, PROGRESS_DEADLINE,
+    PROGRESS_DEADLINE_ABORT, SCALE_DOWN_DELAY, analysis_config,
 };
 use super::counts::{Count, count};
 use super::hand::Hand;
@@ -30,7 +30,7 @@ pub static ARGO_BLUE_GREEN: DeliveryEntry = DeliveryEntry {
     owns_sets: true,
 };
 
-const BLUE_GREEN: &str = "argo-rollouts docs/features/bluegreen.md";
+const BLUE_GREEN_DOC: &str = "argo-rollouts docs/features/bluegreen.md";
 
 static ENTRY: Entry = Entry {
     name: "argo-blue-green",
@@ -44,7 +44,7 @@ static ENTRY: Entry = Entry {
               its delay. Pre-promotion analysis is not simulated, because the preview receives no client traffic to \
               measure.",
     settings: &SETTINGS,
-    sources: &[BLUE_GREEN, "argo-rollouts rollout/bluegreen.go"],
+    sources: &[BLUE_GREEN_DOC, "argo-rollouts rollout/bluegreen.go"],
 };
 
 pub(super) const AUTO_PROMOTION: Setting = Setting {
@@ -54,7 +54,7 @@ pub(super) const AUTO_PROMOTION: Setting = Setting {
     kind: Kind::Bool,
     default: "true",
     unit: "",
-    source: BLUE_GREEN,
+    source: BLUE_GREEN_DOC,
 };
 pub(super) const AUTO_PROMOTION_AFTER: Setting = Setting {
     key: "auto_promotion_after",
@@ -62,7 +62,7 @@ pub(super) const AUTO_PROMOTION_AFTER: Setting = Setting {
     kind: Kind::Duration { min: Span::ZERO, max: LONGEST },
     default: "\"0s\"",
     unit: "",
-    source: BLUE_GREEN,
+    source: BLUE_GREEN_DOC,
 };
 pub(super) const POST_ANALYSIS: Setting = Setting {
     key: "post_analysis",
@@ -71,7 +71,7 @@ pub(super) const POST_ANALYSIS: Setting = Setting {
     kind: Kind::Bool,
     default: "false",
     unit: "",
-    source: BLUE_GREEN,
+    source: BLUE_GREEN_DOC,
 };
 
 static SETTINGS: [Setting; 14] = [
@@ -79,7 +79,7 @@ static SETTINGS: [Setting; 14] = [
     AUTO_PROMOTION_AFTER,
     POST_ANALYSIS,
     INTERVAL,
-    COUNT,
+    MEASUREMENT_COUNT,
     FAILURE_LIMIT,
     ERROR_LIMIT,
     WINDOW,
@@ -104,7 +104,7 @@ struct Settings {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Stage {
+enum State {
     Idle,
     Creating,
     /// The new ReplicaSet is scaling up. Holds its last observed number of available pods and the time of its last
@@ -127,7 +127,7 @@ pub(super) struct BlueGreen {
     is: Settings,
     numbers: OrderNumbers,
     hand: Hand,
-    stage: Stage,
+    stage: State,
     blue: SetId,
     green: SetId,
     running: Option<Running>,
@@ -142,7 +142,7 @@ impl BlueGreen {
             auto: values.flag("auto_promotion"),
             after: values.span("auto_promotion_after"),
             post: values.flag("post_analysis"),
-            series: series(values),
+            series: analysis_config(values),
             keep_old: values.span("scale_down_delay"),
             keep_new: values.span("abort_scale_down_delay"),
             deadline: values.span("progress_deadline"),
@@ -154,7 +154,7 @@ impl BlueGreen {
             is,
             numbers: OrderNumbers::default(),
             hand: Hand::default(),
-            stage: Stage::Idle,
+            stage: State::Idle,
             blue: SetId(0),
             green: SetId(0),
             running: None,
@@ -164,42 +164,42 @@ impl BlueGreen {
         }
     }
 
-    fn deliver(&mut self, delivery: Delivery) {
+    fn send_command(&mut self, delivery: Delivery) {
         self.hand.write(Command::Deliver(self.asked.app, delivery));
     }
-    fn green_is(&self, turn: &Turn<'_, '_>) -> Count {
+    fn green_replicas(&self, turn: &Turn<'_, '_>) -> Count {
         count(self.asked.app, self.green, Span::ZERO, turn.seen).0
     }
 
     /// Runs one reconcile step. Returns whether another should follow immediately.
-    fn look(&mut self, turn: &mut Turn<'_, '_>) -> bool {
+    fn reconcile(&mut self, turn: &mut Turn<'_, '_>) -> bool {
         match self.stage {
-            Stage::Idle => self.begin(turn),
-            Stage::Creating => {
+            State::Idle => self.begin(turn),
+            State::Creating => {
                 let Some(set) = turn.seen.store().set_beside(self.asked.app) else { return false };
                 self.green = set;
                 let replicas = turn.seen.store().deployments().now(self.asked.app).replicas;
-                self.deliver(Delivery::Scale { set, replicas });
-                self.stage = Stage::Rising(0, turn.now());
+                self.send_command(Delivery::Scale { set, replicas });
+                self.stage = State::Rising(0, turn.now());
                 true
             }
-            Stage::Rising(seen, since) => self.rises((seen, since), turn),
-            Stage::Standing(since) => self.stands(since, turn),
-            Stage::Switched(at) => self.switched(at, turn),
-            Stage::Aborted(at) => {
+            State::Rising(seen, since) => self.await_green_available((seen, since), turn),
+            State::Standing(since) => self.await_promotion(since, turn),
+            State::Switched(at) => self.reconcile_after_switch(at, turn),
+            State::Aborted(at) => {
                 let due = at + self.is.keep_new;
                 if !self.is.keep_new.is_zero() && turn.now() < due {
                     turn.until(due);
                     return false;
                 }
                 if !self.is.keep_new.is_zero() {
-                    self.deliver(Delivery::Scale { set: self.green, replicas: 0 });
+                    self.send_command(Delivery::Scale { set: self.green, replicas: 0 });
                 }
                 self.hand.end(Err(format!("the rollout of {} was aborted", self.asked.name)));
-                self.stage = Stage::Done;
+                self.stage = State::Done;
                 true
             }
-            Stage::Done => false,
+            State::Done => false,
         }
     }
 
@@ -212,21 +212,21 @@ impl BlueGreen {
         self.blue = deployment.sets[0];
         let template = deployment.template + 1;
         // Pin the active Service to the old ReplicaSet before any new pods exist.
-        self.deliver(Delivery::Select(Some(self.blue)));
-        self.deliver(Delivery::Create { template });
+        self.send_command(Delivery::Select(Some(self.blue)));
+        self.send_command(Delivery::Create { template });
         turn.orders.rollouts.push((self.asked.app, RolloutStage::Began, 0));
-        self.stage = Stage::Creating;
+        self.stage = State::Creating;
         true
     }
 
-    fn rises(&mut self, (seen, since): (u32, Time), turn: &mut Turn<'_, '_>) -> bool {
-        let green = self.green_is(turn);
+    fn await_green_available(&mut self, (seen, since): (u32, Time), turn: &mut Turn<'_, '_>) -> bool {
+        let green = self.green_replicas(turn);
         // A newly available pod resets the progress deadline. Source: argo-rollouts `utils/conditions/conditions.go`,
         // `RolloutProgressing`.
         let since = if green.available > seen { turn.now() } else { since };
-        self.stage = Stage::Rising(green.available, since);
+        self.stage = State::Rising(green.available, since);
         if green.available >= green.spec {
-            self.stage = Stage::Standing(turn.now());
+            self.stage = State::Standing(turn.now());
             return true;
         }
         let due = since + self.is.deadline;
@@ -241,7 +241,7 @@ impl BlueGreen {
         false
     }
 
-    fn stands(&mut self, since: Time, turn: &mut Turn<'_, '_>) -> bool {
+    fn await_promotion(&mut self, since: Time, turn: &mut Turn<'_, '_>) -> bool {
         if !self.is.auto {
             let app = &self.asked.name;
             turn.blocked(NotYet::Gate(format!("the rollout of {app} is waiting for manual promotion")));
@@ -251,16 +251,16 @@ impl BlueGreen {
             turn.until(since + self.is.after);
             return false;
         }
-        if self.green_is(turn).available < self.green_is(turn).spec {
+        if self.green_replicas(turn).available < self.green_replicas(turn).spec {
             return false;
         }
-        self.deliver(Delivery::Select(Some(self.green)));
+        self.send_command(Delivery::Select(Some(self.green)));
         turn.orders.rollouts.push((self.asked.app, RolloutStage::Weighted, 100));
-        self.stage = Stage::Switched(turn.now());
+        self.stage = State::Switched(turn.now());
         true
     }
 
-    fn switched(&mut self, at: Time, turn: &mut Turn<'_, '_>) -> bool {
+    fn reconcile_after_switch(&mut self, at: Time, turn: &mut Turn<'_, '_>) -> bool {
         if self.is.post && !self.judged {
             let mut running =
                 self.running.take().unwrap_or_else(|| Running::new(turn.now() + self.is.series.bounds.window));
@@ -273,7 +273,7 @@ impl BlueGreen {
                     return false;
                 }
                 Verdict::Failed => {
-                    self.deliver(Delivery::Select(Some(self.blue)));
+                    self.send_command(Delivery::Select(Some(self.blue)));
                     return self.abort("its post-promotion analysis failed", turn);
                 }
                 Verdict::Passed => self.judged = true,
@@ -283,17 +283,17 @@ impl BlueGreen {
             turn.until(at + self.is.keep_old);
             return false;
         }
-        self.deliver(Delivery::Scale { set: self.blue, replicas: 0 });
+        self.send_command(Delivery::Scale { set: self.blue, replicas: 0 });
         turn.orders.rollouts.push((self.asked.app, RolloutStage::Completed, 100));
         self.hand.end(Ok(()));
-        self.stage = Stage::Done;
+        self.stage = State::Done;
         true
     }
 
     fn abort(&mut self, why: &str, turn: &mut Turn<'_, '_>) -> bool {
         turn.remark(format!("the rollout of {} was aborted: {why}", self.asked.name));
         turn.orders.rollouts.push((self.asked.app, RolloutStage::Aborted, 0));
-        self.stage = Stage::Aborted(turn.now());
+        self.stage = State::Aborted(turn.now());
         true
     }
 }
@@ -303,8 +303,8 @@ impl Actor for BlueGreen {
         let mut numbers = self.numbers;
         let mut turn = Turn::new(seen, answers, orders, &mut numbers);
         while self.hand.is_free(&mut turn) {
-            if !self.look(&mut turn) {
-                if !matches!(self.stage, Stage::Idle | Stage::Done) {
+            if !self.reconcile(&mut turn) {
+                if !matches!(self.stage, State::Idle | State::Done) {
                     Hand::watch(&mut turn);
                 }
                 break;

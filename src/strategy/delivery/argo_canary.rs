@@ -1,7 +1,7 @@
 //! Argo Rollouts canary: weight, pause, analysis and scale steps. Traffic is split by a router or by pod counts.
 
 use super::analysis::{Running, Series, Verdict, series_check};
-use super::argo_settings::{ENTRY, series};
+use super::argo_settings::{ENTRY, analysis_config};
 use super::counts::{Count, count, split, toward};
 use super::hand::Hand;
 use super::steps::{Step, steps};
@@ -19,12 +19,12 @@ use crate::world::store::Delivery;
 /// The `argo-canary` rollout tool.
 pub static ARGO_CANARY: DeliveryEntry = DeliveryEntry {
     entry: &ENTRY,
-    check,
+    check: validate_settings,
     build: |asked, values| Box::new(Canary::new(asked, values)),
     owns_sets: true,
 };
 
-fn check(values: &Values) -> Result<(), String> {
+fn validate_settings(values: &Values) -> Result<(), String> {
     steps(values.text("steps"))?;
     if values.flag("background") && values.span("interval").is_zero() {
         return Err(
@@ -54,7 +54,7 @@ struct Settings {
 
 /// The state of a canary rollout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Stage {
+enum State {
     /// The rollout has not started yet.
     Idle,
     /// The canary ReplicaSet is being created.
@@ -78,7 +78,7 @@ struct Canary {
     is: Settings,
     numbers: OrderNumbers,
     hand: Hand,
-    stage: Stage,
+    stage: State,
     stable: SetId,
     canary: SetId,
     /// The canary's desired and currently applied traffic weights, in percent.
@@ -89,7 +89,7 @@ struct Canary {
     background: Option<Running>,
     measured: u64,
     /// The last observed progress, for the progress deadline.
-    progress: Progress,
+    progress: LastProgress,
     late: bool,
 }
 
@@ -97,14 +97,14 @@ struct Canary {
 /// available new pods or fewer old pods; a pause stops the clock (Paused, Resumed). Source: argo-rollouts
 /// `utils/conditions/conditions.go`, `RolloutProgressing`.
 #[derive(Clone, Copy, Debug)]
-struct Progress {
+struct LastProgress {
     at: Time,
     available: u32,
     stable: u32,
 }
 
 /// What to do after one reconcile step.
-enum Next {
+enum ReconcileResult {
     /// Reconcile again immediately.
     Again,
     /// Wait for the registered wake-up conditions.
@@ -120,7 +120,7 @@ impl Canary {
             unavailable: values.int_or_percent("max_unavailable"),
             dynamic_stable: values.flag("dynamic_stable_scale"),
             background: values.flag("background"),
-            series: series(values),
+            series: analysis_config(values),
             scale_down_delay: values.span("scale_down_delay"),
             abort_delay: values.span("abort_scale_down_delay"),
             deadline: values.span("progress_deadline"),
@@ -133,7 +133,7 @@ impl Canary {
             is,
             numbers: OrderNumbers::default(),
             hand: Hand::default(),
-            stage: Stage::Idle,
+            stage: State::Idle,
             stable: SetId(0),
             canary: SetId(0),
             weight: (0, 0),
@@ -141,18 +141,18 @@ impl Canary {
             running: None,
             background: None,
             measured: 0,
-            progress: Progress { at: Time::ZERO, available: 0, stable: 0 },
+            progress: LastProgress { at: Time::ZERO, available: 0, stable: 0 },
             late: false,
         }
     }
 
-    fn deliver(&mut self, delivery: Delivery) {
+    fn send_command(&mut self, delivery: Delivery) {
         self.hand.write(Command::Deliver(self.asked.app, delivery));
     }
     fn replicas(&self, turn: &Turn<'_, '_>) -> u32 {
         turn.seen.store().deployments().now(self.asked.app).replicas
     }
-    fn counts(&self, turn: &mut Turn<'_, '_>) -> (Count, Count) {
+    fn replica_counts(&self, turn: &mut Turn<'_, '_>) -> (Count, Count) {
         let (canary, at) = count(self.asked.app, self.canary, self.is.min_ready, turn.seen);
         let (stable, then) = count(self.asked.app, self.stable, self.is.min_ready, turn.seen);
         turn.until(at.min(then));
@@ -161,28 +161,28 @@ impl Canary {
 
     /// Resolves maxSurge and maxUnavailable to pod counts, for a rollout without a traffic router. If both are zero,
     /// one pod may be unavailable.
-    fn posts(&self, replicas: u32) -> (u32, u32) {
+    fn resolve_fenceposts(&self, replicas: u32) -> (u32, u32) {
         let posts = (self.is.surge.of_rounding_up(replicas), self.is.unavailable.of_rounding_down(replicas));
         if posts == (0, 0) { (0, 1) } else { posts }
     }
 
     /// Returns the desired canary and stable replica counts for the current weight.
-    fn wanted(&self, replicas: u32) -> (u32, u32) {
+    fn desired_counts(&self, replicas: u32) -> (u32, u32) {
         let share = |percent: u32| (u64::from(replicas) * u64::from(percent)).div_ceil(100) as u32;
         match self.is.router {
             true => {
                 let stable = if self.is.dynamic_stable { share(100 - self.weight.1) } else { replicas };
                 (self.scale.unwrap_or_else(|| share(self.weight.0)), stable)
             }
-            false => split(replicas, self.weight.0, self.posts(replicas).0 > 0),
+            false => split(replicas, self.weight.0, self.resolve_fenceposts(replicas).0 > 0),
         }
     }
 
     /// Scales the canary and stable ReplicaSets one step towards `wanted`. Returns true once both match and the
     /// canary's pods are available.
-    fn scaled(&mut self, wanted: (u32, u32), turn: &mut Turn<'_, '_>) -> bool {
+    fn scale_towards(&mut self, wanted: (u32, u32), turn: &mut Turn<'_, '_>) -> bool {
         let replicas = self.replicas(turn);
-        let (canary, stable) = self.counts(turn);
+        let (canary, stable) = self.replica_counts(turn);
         if canary.available > self.progress.available || stable.spec < self.progress.stable {
             self.progress.at = turn.now();
         }
@@ -190,85 +190,85 @@ impl Canary {
         let posts = match self.is.router {
             // With a traffic router, the ReplicaSets scale independently, so use limits that never bind.
             true => (wanted.0 + replicas, replicas),
-            false => self.posts(replicas),
+            false => self.resolve_fenceposts(replicas),
         };
         if let Some((of_canary, to)) = toward((canary, stable), wanted, replicas, posts) {
             let set = if of_canary { self.canary } else { self.stable };
-            self.deliver(Delivery::Scale { set, replicas: to });
+            self.send_command(Delivery::Scale { set, replicas: to });
             return false;
         }
         (canary.spec, stable.spec) == wanted && canary.available >= wanted.0
     }
 
-    fn look(&mut self, turn: &mut Turn<'_, '_>) -> Next {
+    fn reconcile(&mut self, turn: &mut Turn<'_, '_>) -> ReconcileResult {
         match self.stage {
-            Stage::Idle if turn.now() < self.asked.at => {
+            State::Idle if turn.now() < self.asked.at => {
                 turn.until(self.asked.at);
-                Next::Wait
+                ReconcileResult::Wait
             }
-            Stage::Idle => {
+            State::Idle => {
                 let deployment = turn.seen.store().deployments().now(self.asked.app);
                 self.stable = deployment.sets[0];
-                self.deliver(Delivery::Create { template: deployment.template + 1 });
+                self.send_command(Delivery::Create { template: deployment.template + 1 });
                 turn.orders.rollouts.push((self.asked.app, RolloutStage::Began, 0));
-                self.stage = Stage::Creating;
-                Next::Again
+                self.stage = State::Creating;
+                ReconcileResult::Again
             }
-            Stage::Creating => {
-                let Some(set) = turn.seen.store().set_beside(self.asked.app) else { return Next::Wait };
+            State::Creating => {
+                let Some(set) = turn.seen.store().set_beside(self.asked.app) else { return ReconcileResult::Wait };
                 self.canary = set;
                 if self.is.router {
-                    self.deliver(Delivery::Weigh { set, percent: 0 });
+                    self.send_command(Delivery::Weigh { set, percent: 0 });
                 }
-                self.progress = Progress { at: turn.now(), ..self.progress };
-                self.stage = Stage::At(0, turn.now());
-                Next::Again
+                self.progress = LastProgress { at: turn.now(), ..self.progress };
+                self.stage = State::At(0, turn.now());
+                ReconcileResult::Again
             }
-            Stage::At(step, since) => self.at_step(step, since, turn),
-            Stage::Promoting => self.promote(turn),
-            Stage::Left(at) if turn.now() < at + self.is.scale_down_delay => {
+            State::At(step, since) => self.reconcile_step(step, since, turn),
+            State::Promoting => self.promote(turn),
+            State::Left(at) if turn.now() < at + self.is.scale_down_delay => {
                 turn.until(at + self.is.scale_down_delay);
-                Next::Wait
+                ReconcileResult::Wait
             }
-            Stage::Left(_) => {
+            State::Left(_) => {
                 let replicas = self.replicas(turn);
                 self.finish((replicas, 0), Ok(()), turn)
             }
-            Stage::Aborted(at) => self.aborted(at, turn),
-            Stage::Done => Next::Wait,
+            State::Aborted(at) => self.reconcile_aborted(at, turn),
+            State::Done => ReconcileResult::Wait,
         }
     }
 
-    fn at_step(&mut self, step: usize, since: Time, turn: &mut Turn<'_, '_>) -> Next {
-        if let Some(next) = self.watch_beside(turn) {
+    fn reconcile_step(&mut self, step: usize, since: Time, turn: &mut Turn<'_, '_>) -> ReconcileResult {
+        if let Some(next) = self.run_background_analysis(turn) {
             return next;
         }
         let Some(asked) = self.is.steps.get(step).copied() else {
-            (self.stage, self.scale) = (Stage::Promoting, None);
-            return Next::Again;
+            (self.stage, self.scale) = (State::Promoting, None);
+            return ReconcileResult::Again;
         };
         match asked {
             Step::Weight(percent) => self.weight.0 = percent,
             Step::Scale(pods) if self.is.router => self.scale = Some(pods),
             Step::Scale(_) | Step::Pause(_) | Step::Analysis => {}
         }
-        let wanted = self.wanted(self.replicas(turn));
-        if !self.scaled(wanted, turn) {
-            return self.waits_for_pods(turn);
+        let wanted = self.desired_counts(self.replicas(turn));
+        if !self.scale_towards(wanted, turn) {
+            return self.wait_for_pods(turn);
         }
         if self.weight.0 != self.weight.1 {
-            return self.weigh(self.weight.0, turn);
+            return self.set_weight(self.weight.0, turn);
         }
         match asked {
             Step::Weight(_) | Step::Scale(_) => {}
             Step::Pause(None) => {
                 let app = &self.asked.name;
                 turn.blocked(NotYet::Gate(format!("the rollout of {app} is paused, waiting for manual promotion")));
-                return Next::Wait;
+                return ReconcileResult::Wait;
             }
             Step::Pause(Some(span)) if turn.now() < since + span => {
                 turn.until(since + span);
-                return Next::Wait;
+                return ReconcileResult::Wait;
             }
             Step::Pause(Some(_)) => {}
             Step::Analysis => {
@@ -278,29 +278,29 @@ impl Canary {
                     Verdict::Open(at) => {
                         self.running = Some(running);
                         turn.until(at);
-                        return Next::Wait;
+                        return ReconcileResult::Wait;
                     }
                     Verdict::Failed => return self.abort("its analysis failed", turn),
                     Verdict::Passed => {}
                 }
             }
         }
-        self.stage = Stage::At(step + 1, turn.now());
+        self.stage = State::At(step + 1, turn.now());
         self.progress.at = turn.now();
-        Next::Again
+        ReconcileResult::Again
     }
 
-    fn weigh(&mut self, percent: u32, turn: &mut Turn<'_, '_>) -> Next {
+    fn set_weight(&mut self, percent: u32, turn: &mut Turn<'_, '_>) -> ReconcileResult {
         self.weight = (percent, percent);
         turn.orders.rollouts.push((self.asked.app, RolloutStage::Weighted, percent));
         if self.is.router {
-            self.deliver(Delivery::Weigh { set: self.canary, percent });
+            self.send_command(Delivery::Weigh { set: self.canary, percent });
         }
-        Next::Again
+        ReconcileResult::Again
     }
 
     /// Runs the background analysis, if enabled. Returns `Some` if it aborted the rollout.
-    fn watch_beside(&mut self, turn: &mut Turn<'_, '_>) -> Option<Next> {
+    fn run_background_analysis(&mut self, turn: &mut Turn<'_, '_>) -> Option<ReconcileResult> {
         if !self.is.background || self.weight.1 == 0 {
             return None;
         }
@@ -317,7 +317,7 @@ impl Canary {
     }
 
     /// Waits for pods to become available, and handles the expiry of the progress deadline.
-    fn waits_for_pods(&mut self, turn: &mut Turn<'_, '_>) -> Next {
+    fn wait_for_pods(&mut self, turn: &mut Turn<'_, '_>) -> ReconcileResult {
         let due = self.progress.at + self.is.deadline;
         if turn.now() < due {
             turn.until(due);
@@ -327,101 +327,101 @@ impl Canary {
             turn.remark(format!("the rollout of {} is Degraded: progress deadline exceeded", self.asked.name));
             turn.orders.rollouts.push((self.asked.app, RolloutStage::Late, self.weight.1));
         }
-        Next::Wait
+        ReconcileResult::Wait
     }
 
-    fn promote(&mut self, turn: &mut Turn<'_, '_>) -> Next {
-        if let Some(next) = self.watch_beside(turn) {
+    fn promote(&mut self, turn: &mut Turn<'_, '_>) -> ReconcileResult {
+        if let Some(next) = self.run_background_analysis(turn) {
             return next;
         }
         self.weight.0 = 100;
         let replicas = self.replicas(turn);
-        let wanted = if self.is.router { (replicas, self.wanted(replicas).1) } else { (replicas, 0) };
-        if !self.scaled(wanted, turn) {
-            return self.waits_for_pods(turn);
+        let wanted = if self.is.router { (replicas, self.desired_counts(replicas).1) } else { (replicas, 0) };
+        if !self.scale_towards(wanted, turn) {
+            return self.wait_for_pods(turn);
         }
         if self.weight.1 != 100 {
-            return self.weigh(100, turn);
+            return self.set_weight(100, turn);
         }
         if self.is.router {
-            self.stage = Stage::Left(turn.now());
-            return Next::Again;
+            self.stage = State::Left(turn.now());
+            return ReconcileResult::Again;
         }
         self.finish((replicas, 0), Ok(()), turn)
     }
 
-    fn abort(&mut self, why: &str, turn: &mut Turn<'_, '_>) -> Next {
+    fn abort(&mut self, why: &str, turn: &mut Turn<'_, '_>) -> ReconcileResult {
         turn.remark(format!("the rollout of {} was aborted: {why}", self.asked.name));
         turn.orders.rollouts.push((self.asked.app, RolloutStage::Aborted, 0));
         self.scale = None;
-        if self.comes_back_by_pods() {
+        if self.aborts_gradually() {
             self.weight.0 = 0;
         } else {
             self.weight = (0, 0);
             if self.is.router {
-                self.deliver(Delivery::Weigh { set: self.canary, percent: 0 });
+                self.send_command(Delivery::Weigh { set: self.canary, percent: 0 });
             }
         }
-        self.stage = Stage::Aborted(turn.now());
-        Next::Again
+        self.stage = State::Aborted(turn.now());
+        ReconcileResult::Again
     }
 
-    fn aborted(&mut self, at: Time, turn: &mut Turn<'_, '_>) -> Next {
-        if self.comes_back_by_pods() {
-            return self.comes_back(turn);
+    fn reconcile_aborted(&mut self, at: Time, turn: &mut Turn<'_, '_>) -> ReconcileResult {
+        if self.aborts_gradually() {
+            return self.shift_traffic_back(turn);
         }
         let replicas = self.replicas(turn);
         let failed = || Err(format!("the rollout of {} is Degraded", self.asked.name));
         match (self.is.router, self.is.abort_delay) {
             (true, Span::ZERO) => {
-                let canary = self.counts(turn).0.spec;
+                let canary = self.replica_counts(turn).0.spec;
                 self.finish((canary, replicas), failed(), turn)
             }
             (true, delay) if turn.now() < at + delay => {
-                let canary = self.counts(turn).0.spec;
-                let _ = self.scaled((canary, replicas), turn);
+                let canary = self.replica_counts(turn).0.spec;
+                let _ = self.scale_towards((canary, replicas), turn);
                 turn.until(at + delay);
-                Next::Wait
+                ReconcileResult::Wait
             }
             (true | false, _) => self.finish((0, replicas), failed(), turn),
         }
     }
 
     /// Whether an abort must return traffic gradually, because `dynamicStableScale` shrinks the stable ReplicaSet.
-    fn comes_back_by_pods(&self) -> bool {
+    fn aborts_gradually(&self) -> bool {
         self.is.router && self.is.dynamic_stable
     }
 
     /// After an abort, shifts traffic back as stable pods become available, and scales the canary down with its weight.
     /// Source: argo-rollouts `rollout/trafficrouting.go`, `reconcileTrafficRouting`;
     /// docs/features/scaledown-aborted-rs.md.
-    fn comes_back(&mut self, turn: &mut Turn<'_, '_>) -> Next {
+    fn shift_traffic_back(&mut self, turn: &mut Turn<'_, '_>) -> ReconcileResult {
         let replicas = self.replicas(turn).max(1);
-        let available = self.counts(turn).1.available.min(replicas);
+        let available = self.replica_counts(turn).1.available.min(replicas);
         let missing = 100 - u64::from(available) * 100 / u64::from(replicas);
         let percent = self.weight.1.min(missing as u32);
         if percent < self.weight.1 {
-            return self.weigh(percent, turn);
+            return self.set_weight(percent, turn);
         }
         if percent == 0 {
             return self.finish((0, replicas), Err(format!("the rollout of {} is Degraded", self.asked.name)), turn);
         }
         let canary = (u64::from(replicas) * u64::from(percent)).div_ceil(100) as u32;
-        let _ = self.scaled((canary, replicas), turn);
-        Next::Wait
+        let _ = self.scale_towards((canary, replicas), turn);
+        ReconcileResult::Wait
     }
 
     /// Scales the canary and stable ReplicaSets to their final counts, then ends the rollout with the result `how`.
-    fn finish(&mut self, wanted: (u32, u32), how: Result<(), String>, turn: &mut Turn<'_, '_>) -> Next {
-        if !self.scaled(wanted, turn) {
-            return Next::Wait;
+    fn finish(&mut self, wanted: (u32, u32), how: Result<(), String>, turn: &mut Turn<'_, '_>) -> ReconcileResult {
+        if !self.scale_towards(wanted, turn) {
+            return ReconcileResult::Wait;
         }
         if how.is_ok() {
             turn.orders.rollouts.push((self.asked.app, RolloutStage::Completed, 100));
         }
         self.hand.end(how);
-        self.stage = Stage::Done;
-        Next::Wait
+        self.stage = State::Done;
+        ReconcileResult::Wait
     }
 }
 
@@ -430,15 +430,15 @@ impl Actor for Canary {
         let mut numbers = self.numbers;
         let mut turn = Turn::new(seen, answers, orders, &mut numbers);
         while self.hand.is_free(&mut turn) {
-            match self.look(&mut turn) {
-                Next::Again => {}
-                Next::Wait if self.hand.is_free(&mut turn) => {
-                    if !matches!(self.stage, Stage::Idle | Stage::Done) {
+            match self.reconcile(&mut turn) {
+                ReconcileResult::Again => {}
+                ReconcileResult::Wait if self.hand.is_free(&mut turn) => {
+                    if !matches!(self.stage, State::Idle | State::Done) {
                         Hand::watch(&mut turn);
                     }
                     break;
                 }
-                Next::Wait => break,
+                ReconcileResult::Wait => break,
             }
         }
         let wait = turn.wait;

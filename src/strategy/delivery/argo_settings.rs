@@ -5,10 +5,10 @@ use crate::base::Span;
 use crate::config::quantity::LONGEST;
 use crate::config::{Entry, Kind, Setting, Values};
 
-const SPEC: &str = "argo-rollouts docs/features/specification.md";
+const SPEC_DOC: &str = "argo-rollouts docs/features/specification.md";
 /// Citation for the maxSurge and maxUnavailable defaults. Argo's specification gives 1 for both, but its code uses 25%.
-const DEFAULTS: &str = "argo-rollouts utils/defaults/defaults.go: DefaultMaxSurge, DefaultMaxUnavailable";
-const ANALYSIS: &str = "argo-rollouts docs/features/analysis.md";
+const DEFAULTS_SOURCE: &str = "argo-rollouts utils/defaults/defaults.go: DefaultMaxSurge, DefaultMaxUnavailable";
+const ANALYSIS_DOC: &str = "argo-rollouts docs/features/analysis.md";
 
 pub(super) static ENTRY: Entry = Entry {
     name: "argo-canary",
@@ -30,16 +30,25 @@ pub(super) static ENTRY: Entry = Entry {
     ],
 };
 
-const fn span(key: &'static str, default: &'static str, about: &'static str, source: &'static str) -> Setting {
+const fn duration_setting(
+    key: &'static str,
+    default: &'static str,
+    about: &'static str,
+    source: &'static str,
+) -> Setting {
     Setting { key, about, kind: Kind::Duration { min: Span::ZERO, max: LONGEST }, default, unit: "", source }
 }
-const fn flag(key: &'static str, default: &'static str, about: &'static str, source: &'static str) -> Setting {
+const fn flag_setting(key: &'static str, default: &'static str, about: &'static str, source: &'static str) -> Setting {
     Setting { key, about, kind: Kind::Bool, default, unit: "", source }
 }
 
-pub(super) const INTERVAL: Setting =
-    span("interval", "\"0s\"", "Time between analysis measurements; 0s means a single measurement.", ANALYSIS);
-pub(super) const COUNT: Setting = Setting {
+pub(super) const INTERVAL: Setting = duration_setting(
+    "interval",
+    "\"0s\"",
+    "Time between analysis measurements; 0s means a single measurement.",
+    ANALYSIS_DOC,
+);
+pub(super) const MEASUREMENT_COUNT: Setting = Setting {
     key: "count",
     about: "Number of measurements in each analysis, if `interval` is not 0s.",
     kind: Kind::Count { min: 1, max: 100_000 },
@@ -53,7 +62,7 @@ pub(super) const FAILURE_LIMIT: Setting = Setting {
     kind: Kind::Count { min: 0, max: 100_000 },
     default: "0",
     unit: "measurements",
-    source: ANALYSIS,
+    source: ANALYSIS_DOC,
 };
 pub(super) const ERROR_LIMIT: Setting = Setting {
     key: "error_limit",
@@ -62,31 +71,31 @@ pub(super) const ERROR_LIMIT: Setting = Setting {
     kind: Kind::Count { min: 0, max: 100_000 },
     default: "4",
     unit: "measurements",
-    source: ANALYSIS,
+    source: ANALYSIS_DOC,
 };
-pub(super) const SCALE_DOWN_DELAY: Setting = span(
+pub(super) const SCALE_DOWN_DELAY: Setting = duration_setting(
     "scale_down_delay",
     "\"30s\"",
     "How long the old ReplicaSet keeps running after traffic has moved to the new one (scaleDownDelaySeconds).",
-    SPEC,
+    SPEC_DOC,
 );
-pub(super) const ABORT_SCALE_DOWN_DELAY: Setting = span(
+pub(super) const ABORT_SCALE_DOWN_DELAY: Setting = duration_setting(
     "abort_scale_down_delay",
     "\"30s\"",
     "How long the new ReplicaSet keeps running after an abort (abortScaleDownDelaySeconds); 0s keeps it indefinitely.",
-    SPEC,
+    SPEC_DOC,
 );
-pub(super) const PROGRESS_DEADLINE: Setting = span(
+pub(super) const PROGRESS_DEADLINE: Setting = duration_setting(
     "progress_deadline",
     "\"10m\"",
     "The rollout becomes Degraded after this long without progress (progressDeadlineSeconds).",
-    SPEC,
+    SPEC_DOC,
 );
-pub(super) const PROGRESS_DEADLINE_ABORT: Setting = flag(
+pub(super) const PROGRESS_DEADLINE_ABORT: Setting = flag_setting(
     "progress_deadline_abort",
     "false",
     "Whether to abort the rollout when it exceeds the progress deadline (progressDeadlineAbort).",
-    SPEC,
+    SPEC_DOC,
 );
 
 static SETTINGS: [Setting; 18] = [
@@ -115,7 +124,7 @@ static SETTINGS: [Setting; 18] = [
         kind: Kind::IntOrPercent,
         default: "\"25%\"",
         unit: "",
-        source: DEFAULTS,
+        source: DEFAULTS_SOURCE,
     },
     Setting {
         key: "max_unavailable",
@@ -124,23 +133,23 @@ static SETTINGS: [Setting; 18] = [
         kind: Kind::IntOrPercent,
         default: "\"25%\"",
         unit: "",
-        source: DEFAULTS,
+        source: DEFAULTS_SOURCE,
     },
-    flag(
+    flag_setting(
         "dynamic_stable_scale",
         "false",
         "Whether the stable ReplicaSet scales down as its traffic weight falls (dynamicStableScale); requires a \
          traffic router. After an abort, traffic returns as stable pods become available.",
-        SPEC,
+        SPEC_DOC,
     ),
-    flag(
+    flag_setting(
         "background",
         "false",
         "Whether the analysis also runs in the background during all steps, once the canary receives traffic.",
-        ANALYSIS,
+        ANALYSIS_DOC,
     ),
     INTERVAL,
-    COUNT,
+    MEASUREMENT_COUNT,
     FAILURE_LIMIT,
     ERROR_LIMIT,
     WINDOW,
@@ -150,16 +159,16 @@ static SETTINGS: [Setting; 18] = [
     ABORT_SCALE_DOWN_DELAY,
     PROGRESS_DEADLINE,
     PROGRESS_DEADLINE_ABORT,
-    span(
+    duration_setting(
         "min_ready",
         "\"0s\"",
         "How long a new pod must be Ready before it counts as available (minReadySeconds).",
-        SPEC,
+        SPEC_DOC,
     ),
 ];
 
 /// Reads the analysis configuration from the settings.
-pub(super) fn series(values: &Values) -> Series {
+pub(super) fn analysis_config(values: &Values) -> Series {
     Series {
         bounds: Bounds::of(values),
         count: values.count("count") as u32,

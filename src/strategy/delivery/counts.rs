@@ -87,7 +87,7 @@ mod tests {
 
     /// Source: argo-rollouts `utils/replicaset/canary.go`, `approximateWeightedCanaryStableReplicaCounts`.
     #[test]
-    fn a_weight_is_met_as_nearly_as_pods_can_and_the_stable_set_keeps_one_until_the_end() {
+    fn replica_counts_approximate_the_weight_and_keep_a_stable_pod_until_the_end() {
         assert_eq!(split(10, 10, true), (1, 9));
         assert_eq!(split(10, 5, true), (1, 10), "one of eleven is nearer to 5 % than one of ten");
         assert_eq!(split(2, 60, true), (2, 1), "two thirds are nearer than a half");
@@ -105,7 +105,7 @@ mod tests {
 
     /// Scales to completion with pods that are available immediately. Returns the final counts, the minimum number of
     /// available pods and the maximum total.
-    fn run(wanted: (u32, u32), replicas: u32, posts: (u32, u32)) -> ((u32, u32), u32, u32) {
+    fn scale_to_completion(wanted: (u32, u32), replicas: u32, posts: (u32, u32)) -> ((u32, u32), u32, u32) {
         let (mut canary, mut stable) = (count(0, 0), count(replicas, replicas));
         let (mut fewest, mut most) = (replicas, replicas);
         while let Some((of_canary, to)) = toward((canary, stable), wanted, replicas, posts) {
@@ -122,21 +122,21 @@ mod tests {
     }
 
     #[test]
-    fn a_weight_without_a_router_is_a_share_of_the_pods_within_surge_and_unavailability() {
-        assert_eq!(run((2, 8), 10, (3, 2)), ((2, 8), 10, 12));
-        assert_eq!(run((10, 0), 10, (3, 2)).0, (10, 0));
-        let (end, fewest, most) = run((10, 0), 10, (0, 1));
+    fn without_a_router_scaling_respects_max_surge_and_max_unavailable() {
+        assert_eq!(scale_to_completion((2, 8), 10, (3, 2)), ((2, 8), 10, 12));
+        assert_eq!(scale_to_completion((10, 0), 10, (3, 2)).0, (10, 0));
+        let (end, fewest, most) = scale_to_completion((10, 0), 10, (0, 1));
         assert_eq!((end, fewest, most), ((10, 0), 9, 10));
     }
 
     #[test]
-    fn pods_that_were_told_to_go_are_not_counted_again() {
+    fn pods_already_being_scaled_down_are_not_counted_again() {
         let (canary, stable) = (count(5, 2), count(6, 8));
         assert_eq!(toward((canary, stable), (10, 0), 10, (1, 2)), None);
     }
 
     #[test]
-    fn a_canary_that_is_never_available_takes_no_more_than_may_be_missing() {
+    fn a_canary_that_never_becomes_available_respects_max_unavailable() {
         let (canary, stable) = (count(2, 0), count(8, 8));
         assert_eq!(toward((canary, stable), (5, 5), 10, (0, 2)), None);
     }

@@ -29,8 +29,8 @@ pub static FLAGGER: DeliveryEntry = DeliveryEntry {
     owns_sets: false,
 };
 
-const HOW: &str = "flagger docs/gitbook/usage/how-it-works.md";
-const METRICS: &str = "flagger docs/gitbook/usage/metrics.md";
+const USAGE_DOC: &str = "flagger docs/gitbook/usage/how-it-works.md";
+const METRICS_DOC: &str = "flagger docs/gitbook/usage/metrics.md";
 
 static ENTRY: Entry = Entry {
     name: "flagger",
@@ -45,16 +45,16 @@ static ENTRY: Entry = Entry {
               scaled down. Promotion takes at least interval x max_weight / step_weight; a rollback takes interval x \
               threshold. Not simulated: iterations, mirroring, webhooks and session affinity.",
     settings: &SETTINGS,
-    sources: &["flagger pkg/controller/scheduler.go", HOW, METRICS],
+    sources: &["flagger pkg/controller/scheduler.go", USAGE_DOC, METRICS_DOC],
 };
 
-const fn count_of(
+const fn count_setting(
     (key, unit): (&'static str, &'static str),
     max: u64,
     default: &'static str,
     about: &'static str,
 ) -> Setting {
-    Setting { key, about, kind: Kind::Count { min: 1, max }, default, unit, source: HOW }
+    Setting { key, about, kind: Kind::Count { min: 1, max }, default, unit, source: USAGE_DOC }
 }
 
 static SETTINGS: [Setting; 9] = [
@@ -64,21 +64,21 @@ static SETTINGS: [Setting; 9] = [
         kind: Kind::Duration { min: Span::secs(1), max: LONGEST },
         default: "\"60s\"",
         unit: "",
-        source: HOW,
+        source: USAGE_DOC,
     },
-    count_of(
+    count_setting(
         ("threshold", "checks"),
         100_000,
         "1",
         "Number of failed checks that triggers a rollback (analysis.threshold).",
     ),
-    count_of(
+    count_setting(
         ("step_weight", "percent"),
         100,
         "10",
         "Traffic weight added to the canary after each successful check (analysis.stepWeight).",
     ),
-    count_of(
+    count_setting(
         ("max_weight", "percent"),
         100,
         "50",
@@ -91,7 +91,7 @@ static SETTINGS: [Setting; 9] = [
         kind: Kind::Count { min: 1, max: 100 },
         default: "100",
         unit: "percent",
-        source: HOW,
+        source: USAGE_DOC,
     },
     Setting {
         key: "progress_deadline",
@@ -99,7 +99,7 @@ static SETTINGS: [Setting; 9] = [
         kind: Kind::Duration { min: Span::secs(1), max: LONGEST },
         default: "\"10m\"",
         unit: "",
-        source: HOW,
+        source: USAGE_DOC,
     },
     WINDOW,
     Setting {
@@ -187,37 +187,37 @@ impl Flagger {
         }
     }
 
-    fn deliver(&mut self, delivery: Delivery) {
+    fn send_command(&mut self, delivery: Delivery) {
         self.hand.write(Command::Deliver(self.asked.app, delivery));
     }
 
     /// Returns Flagger's check schedule, whose random offset stands for the controller's start time.
-    fn ticks(&self, turn: &Turn<'_, '_>) -> Poll {
+    fn check_schedule(&self, turn: &Turn<'_, '_>) -> Poll {
         let mut draw = turn.seen.draw(Purpose::Analysis, self.name, 0);
         Poll { phase: Time::ZERO + draw.span_below(self.is.interval), period: self.is.interval }
     }
 
-    fn weigh(&mut self, percent: u32, turn: &mut Turn<'_, '_>) {
+    fn set_weight(&mut self, percent: u32, turn: &mut Turn<'_, '_>) {
         self.weight = percent;
         turn.orders.rollouts.push((self.asked.app, RolloutStage::Weighted, percent));
-        self.deliver(Delivery::Weigh { set: self.canary, percent });
+        self.send_command(Delivery::Weigh { set: self.canary, percent });
     }
 
     /// Runs one interval's reconciliation, like Flagger's `advanceCanary`.
-    fn tick(&mut self, turn: &mut Turn<'_, '_>) {
+    fn reconcile(&mut self, turn: &mut Turn<'_, '_>) {
         match self.phase {
             Phase::Initialized if turn.now() >= self.asked.at => {
                 // The canary takes the template revision after the primary's, which the primary gets on promotion.
                 let template = turn.seen.store().deployments().now(self.asked.app).template + 1;
-                self.deliver(Delivery::Create { template });
+                self.send_command(Delivery::Create { template });
                 turn.orders.rollouts.push((self.asked.app, RolloutStage::Began, 0));
                 self.phase = Phase::Creating;
             }
             Phase::Initialized | Phase::Creating | Phase::Done => {}
-            Phase::Progressing => self.progress(turn),
+            Phase::Progressing => self.advance_canary(turn),
             Phase::Promoting => self.promote(turn),
             Phase::Finalising(sound) => {
-                self.deliver(Delivery::Scale { set: self.canary, replicas: 0 });
+                self.send_command(Delivery::Scale { set: self.canary, replicas: 0 });
                 self.hand.end(match sound {
                     true => Ok(()),
                     false => Err(format!("Flagger rolled back {}", self.asked.name)),
@@ -235,15 +235,15 @@ impl Flagger {
         let Some(set) = turn.seen.store().set_beside(self.asked.app) else { return };
         self.canary = set;
         let replicas = turn.seen.store().deployments().now(self.asked.app).replicas;
-        self.deliver(Delivery::Weigh { set, percent: 0 });
-        self.deliver(Delivery::Scale { set, replicas });
+        self.send_command(Delivery::Weigh { set, percent: 0 });
+        self.send_command(Delivery::Scale { set, replicas });
         self.unready = Some(turn.now());
         self.phase = Phase::Progressing;
     }
 
-    fn progress(&mut self, turn: &mut Turn<'_, '_>) {
+    fn advance_canary(&mut self, turn: &mut Turn<'_, '_>) {
         // Like Flagger's `IsPrimaryReady`, make no progress while the primary has unavailable pods.
-        if !self.primary_serves(turn) {
+        if !self.is_primary_available(turn) {
             return;
         }
         let (canary, _) = count(self.asked.app, self.canary, Span::ZERO, turn.seen);
@@ -259,37 +259,37 @@ impl Flagger {
         if self.failed >= self.is.threshold {
             return self.roll_back("too many canary checks failed", turn);
         }
-        if self.weight > 0 && !self.check(turn) {
+        if self.weight > 0 && !self.metrics_pass(turn) {
             self.failed += 1;
             return;
         }
         if self.weight < self.is.max {
-            return self.weigh((self.weight + self.is.step).min(self.is.max), turn);
+            return self.set_weight((self.weight + self.is.step).min(self.is.max), turn);
         }
         self.hand.write(Command::RestartRollout(self.asked.app));
         turn.orders.rollouts.push((self.asked.app, RolloutStage::Promoted, self.weight));
         self.phase = Phase::Promoting;
     }
 
-    fn check(&mut self, turn: &Turn<'_, '_>) -> bool {
+    fn metrics_pass(&mut self, turn: &Turn<'_, '_>) -> bool {
         self.measured += 1;
         let finding = self.is.bounds.measure(self.asked.app, self.name, self.canary, self.measured, turn);
         finding == Finding::Passed
     }
 
     fn promote(&mut self, turn: &mut Turn<'_, '_>) {
-        if !self.primary_is_ready(turn) {
+        if !self.is_primary_rolled_out(turn) {
             return;
         }
         let left = self.weight.saturating_sub(self.is.promotion);
-        self.weigh(left, turn);
+        self.set_weight(left, turn);
         if left == 0 {
             self.phase = Phase::Finalising(true);
         }
     }
 
     /// Whether all of the primary's replicas are available.
-    fn primary_serves(&self, turn: &Turn<'_, '_>) -> bool {
+    fn is_primary_available(&self, turn: &Turn<'_, '_>) -> bool {
         let deployment = turn.seen.store().deployments().now(self.asked.app);
         let own = deployment.sets.iter().filter(|set| **set != self.canary);
         let available = own.map(|set| count(self.asked.app, *set, Span::ZERO, turn.seen).0.available);
@@ -297,7 +297,7 @@ impl Flagger {
     }
 
     /// Whether the primary Deployment has finished rolling out its newest template.
-    fn primary_is_ready(&self, turn: &Turn<'_, '_>) -> bool {
+    fn is_primary_rolled_out(&self, turn: &Turn<'_, '_>) -> bool {
         let store = turn.seen.store();
         let deployment = store.deployments().now(self.asked.app);
         deployment.sets.iter().all(|set| {
@@ -312,10 +312,10 @@ impl Flagger {
         turn.remark(format!("Flagger is rolling back {}: {why}", self.asked.name));
         turn.orders.rollouts.push((self.asked.app, RolloutStage::Aborted, 0));
         self.weight = 0;
-        self.deliver(Delivery::Weigh { set: self.canary, percent: 0 });
+        self.send_command(Delivery::Weigh { set: self.canary, percent: 0 });
         self.phase = Phase::Finalising(false);
         // Scale the canary to 0 now rather than at the next interval.
-        self.tick(turn);
+        self.reconcile(turn);
     }
 }
 
@@ -323,13 +323,13 @@ impl Actor for Flagger {
     fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
         let mut numbers = self.numbers;
         let mut turn = Turn::new(seen, answers, orders, &mut numbers);
-        let ticks = self.ticks(&turn);
+        let ticks = self.check_schedule(&turn);
         if self.hand.is_free(&mut turn) {
             if self.phase == Phase::Creating {
                 self.scale_up(&mut turn);
             } else if ticks.ticks_at(turn.now()) && self.ticked != Some(turn.now()) && seen.api.is_ok() {
                 self.ticked = Some(turn.now());
-                self.tick(&mut turn);
+                self.reconcile(&mut turn);
             }
             let _ = self.hand.is_free(&mut turn);
         }

@@ -11,9 +11,9 @@ use crate::world::store::ApiError;
 
 /// Delay before a failed write is retried. Estimate: client-go's workqueue requeues a failed reconcile with a backoff
 /// of milliseconds to minutes, and API server outages last seconds.
-const AGAIN: Span = Span::secs(1);
+const WRITE_RETRY: Span = Span::secs(1);
 /// Delay between a change and the controller's reaction to it. Estimate of the informer and work queue latency.
-const LOOKS_AFTER: Span = Span::millis(100);
+const REACTION_DELAY: Span = Span::millis(100);
 
 /// A queue of API writes that are sent one at a time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -45,7 +45,7 @@ impl Hand {
                 Ok(()) | Err(ApiError::NotFound | ApiError::Conflict) => {
                     self.waiting.pop_front();
                 }
-                Err(_) => self.again = turn.now() + AGAIN,
+                Err(_) => self.again = turn.now() + WRITE_RETRY,
             }
         }
         let Some(next) = self.waiting.front().copied() else {
@@ -64,6 +64,6 @@ impl Hand {
 
     /// Wakes the actor shortly after any change in the cluster, like a watch.
     pub fn watch(turn: &mut Turn<'_, '_>) {
-        turn.wait.polls.push((Poll { phase: turn.now(), period: LOOKS_AFTER }, Sight::Anything));
+        turn.wait.polls.push((Poll { phase: turn.now(), period: REACTION_DELAY }, Sight::Anything));
     }
 }

@@ -80,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_entry_is_sound_and_builds_from_its_defaults() {
+    fn every_entry_is_valid_and_builds_with_default_settings() {
         for tool in CATALOG {
             assert_eq!(tool.entry.mistakes(), Vec::<String>::new());
             assert_eq!((tool.check)(&tool.entry.defaults()), Ok(()));
@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slip_in_a_name_is_answered_with_the_nearest() {
+    fn a_misspelled_name_gets_the_closest_suggestion() {
         assert_eq!(find("flager").err(), Some(Some("flagger")));
         assert!(find("flagger").is_ok());
     }

@@ -4,8 +4,8 @@ use super::DeliveryEntry;
 use super::analysis::{MAX_ERRORS, MAX_P99, WINDOW, series_check};
 use super::argo_blue_green::{AUTO_PROMOTION, AUTO_PROMOTION_AFTER, BlueGreen, POST_ANALYSIS};
 use super::argo_settings::{
-    ABORT_SCALE_DOWN_DELAY, COUNT, ERROR_LIMIT, FAILURE_LIMIT, INTERVAL, PROGRESS_DEADLINE, PROGRESS_DEADLINE_ABORT,
-    SCALE_DOWN_DELAY,
+    ABORT_SCALE_DOWN_DELAY, ERROR_LIMIT, FAILURE_LIMIT, INTERVAL, MEASUREMENT_COUNT, PROGRESS_DEADLINE,
+    PROGRESS_DEADLINE_ABORT, SCALE_DOWN_DELAY,
 };
 use crate::config::{Entry, Setting};
 
@@ -18,7 +18,8 @@ pub static SERVICE_SWITCH: DeliveryEntry = DeliveryEntry {
 };
 
 /// Source text for the defaults that stand in for values from an operator's runbook.
-const RUNBOOK: &str = "rollproof's choice: an example for a manual blue-green switch; set it to match your runbook";
+const RUNBOOK_SOURCE: &str =
+    "rollproof's choice: an example for a manual blue-green switch; set it to match your runbook";
 
 static ENTRY: Entry = Entry {
     name: "service-switch",
@@ -33,17 +34,17 @@ static ENTRY: Entry = Entry {
 
 static SETTINGS: [Setting; 14] = [
     AUTO_PROMOTION,
-    Setting { default: "\"1m\"", source: RUNBOOK, ..AUTO_PROMOTION_AFTER },
-    Setting { default: "true", source: RUNBOOK, ..POST_ANALYSIS },
-    Setting { default: "\"1m\"", source: RUNBOOK, ..INTERVAL },
-    Setting { default: "5", source: RUNBOOK, ..COUNT },
+    Setting { default: "\"1m\"", source: RUNBOOK_SOURCE, ..AUTO_PROMOTION_AFTER },
+    Setting { default: "true", source: RUNBOOK_SOURCE, ..POST_ANALYSIS },
+    Setting { default: "\"1m\"", source: RUNBOOK_SOURCE, ..INTERVAL },
+    Setting { default: "5", source: RUNBOOK_SOURCE, ..MEASUREMENT_COUNT },
     FAILURE_LIMIT,
     ERROR_LIMIT,
     WINDOW,
     MAX_ERRORS,
     MAX_P99,
-    Setting { default: "\"1h\"", source: RUNBOOK, ..SCALE_DOWN_DELAY },
-    Setting { default: "\"1m\"", source: RUNBOOK, ..ABORT_SCALE_DOWN_DELAY },
+    Setting { default: "\"1h\"", source: RUNBOOK_SOURCE, ..SCALE_DOWN_DELAY },
+    Setting { default: "\"1m\"", source: RUNBOOK_SOURCE, ..ABORT_SCALE_DOWN_DELAY },
     PROGRESS_DEADLINE,
-    Setting { default: "true", source: RUNBOOK, ..PROGRESS_DEADLINE_ABORT },
+    Setting { default: "true", source: RUNBOOK_SOURCE, ..PROGRESS_DEADLINE_ABORT },
 ];

@@ -22,10 +22,10 @@ pub enum Step {
 /// # Errors
 /// Returns a message that describes the first invalid step.
 pub fn steps(text: &str) -> Result<Vec<Step>, String> {
-    text.split(',').map(str::trim).filter(|step| !step.is_empty()).map(step).collect()
+    text.split(',').map(str::trim).filter(|step| !step.is_empty()).map(parse_step).collect()
 }
 
-fn step(text: &str) -> Result<Step, String> {
+fn parse_step(text: &str) -> Result<Step, String> {
     let words: Vec<&str> = text.split_whitespace().collect();
     let unknown = || {
         format!(
@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn steps_are_read_in_order_and_mistakes_are_named() {
+    fn canary_steps_parse_in_order_and_invalid_ones_are_reported() {
         let read = steps("weight 20, pause 1m, analysis, scale 3, pause").expect("they are sound");
         let minute = Step::Pause(Some(Span::mins(1)));
         assert_eq!(read, [Step::Weight(20), minute, Step::Analysis, Step::Scale(3), Step::Pause(None)]);

@@ -16,10 +16,14 @@ use crate::world::store::Phase;
 ///
 /// # Errors
 /// One error for each pod that the drain's flags do not allow it to remove, grouped by reason.
-pub(super) fn pods(node: NodeId, settings: &DrainSettings, seen: &Reported<'_>) -> Result<Vec<PodId>, Vec<DrainError>> {
+pub(super) fn pods_to_evict(
+    node: NodeId,
+    settings: &DrainSettings,
+    seen: &Reported<'_>,
+) -> Result<Vec<PodId>, Vec<DrainError>> {
     let on_node = seen.pods_on(node);
-    let mut refused: Vec<DrainError> = on_node.iter().filter_map(|pod| refusal(*pod, settings, seen)).collect();
-    refused.cold_sort_by_key(|error| error.refusal().map(|(why, _)| why));
+    let mut refused: Vec<DrainError> = on_node.iter().filter_map(|pod| filter_error(*pod, settings, seen)).collect();
+    refused.cold_sort_by_key(|error| error.filter_rejection().map(|(why, _)| why));
     if refused.is_empty() {
         Ok(on_node.iter().copied().filter(|pod| !seen.is_of_daemon_set(*pod)).collect())
     } else {
@@ -27,7 +31,7 @@ pub(super) fn pods(node: NodeId, settings: &DrainSettings, seen: &Reported<'_>) 
     }
 }
 
-fn refusal(pod: PodId, settings: &DrainSettings, seen: &Reported<'_>) -> Option<DrainError> {
+fn filter_error(pod: PodId, settings: &DrainSettings, seen: &Reported<'_>) -> Option<DrainError> {
     if seen.is_of_daemon_set(pod) {
         return (!settings.ignore_daemonsets).then_some(DrainError::DaemonSet(pod));
     }

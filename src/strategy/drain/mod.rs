@@ -21,15 +21,15 @@ mod tests;
 pub use settings::{Attempts, Bypass, DrainSettings, EVICT_RETRY, GONE_POLL, SkipWait};
 
 use super::actor::{NotYet, Part, Poll};
-use super::annotations::Honors;
+use super::annotations::HonoredAnnotations;
 use super::turn::Turn;
-use super::wait::Held;
+use super::wait::WakeupSet;
 use crate::base::Time;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::command::Command;
 use crate::world::messages::reported::Reported;
 use crate::world::store::{ApiError, Revision};
-use task::{Task, TaskState, Ticks, ask};
+use task::{CachedPollTimes, EvictionTask, TaskState, evict_or_delete};
 
 /// Why a drain failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,7 +57,7 @@ pub enum DrainError {
 
 impl DrainError {
     /// For an error from a drain filter, returns kubectl's description of the rejected kind of pod, and the pod.
-    fn refusal(&self) -> Option<(&'static str, PodId)> {
+    fn filter_rejection(&self) -> Option<(&'static str, PodId)> {
         match self {
             DrainError::DaemonSet(pod) => Some(("DaemonSet-managed Pods (use --ignore-daemonsets to ignore)", *pod)),
             DrainError::Unmanaged(pod) => Some(("Pods that declare no controller (use --force to override)", *pod)),
@@ -74,8 +74,8 @@ impl DrainError {
     }
 
     /// Whether a drain filter rejected a pod, in which case a retry would fail the same way.
-    pub(super) fn is_refusal(&self) -> bool {
-        self.refusal().is_some()
+    pub(super) fn is_filter_rejection(&self) -> bool {
+        self.filter_rejection().is_some()
     }
 
     /// Formats the error as kubectl does.
@@ -84,7 +84,7 @@ impl DrainError {
         match self {
             DrainError::Cordon(error) => format!("error cordoning node: {}", error.name()),
             DrainError::DaemonSet(pod) | DrainError::Unmanaged(pod) | DrainError::LocalData(pod) => {
-                format!("cannot delete {}: {}", self.refusal().map_or("", |(why, _)| why), name(pod))
+                format!("cannot delete {}: {}", self.filter_rejection().map_or("", |(why, _)| why), name(pod))
             }
             DrainError::List(error) => format!("error listing pods: {}", error.name()),
             DrainError::Evict(pod, error) => format!("error when evicting pod {}: {}", name(pod), error.name()),
@@ -119,15 +119,15 @@ impl Drained {
 
     /// Returns the error message if the drain failed. `label` is the node's name.
     pub fn failure(&self, label: &str, seen: &Reported<'_>) -> Option<String> {
-        (!self.errors.is_empty()).then(|| format!("failed to drain node {label}: {}", self.reasons(seen)))
+        (!self.errors.is_empty()).then(|| format!("failed to drain node {label}: {}", self.error_message(seen)))
     }
 
     /// Joins the errors into one message. Pods that a filter rejected for the same reason are listed together.
-    pub(super) fn reasons(&self, seen: &Reported<'_>) -> String {
+    pub(super) fn error_message(&self, seen: &Reported<'_>) -> String {
         let mut text = String::new();
         let mut last = None;
         for error in &self.errors {
-            let refusal = error.refusal();
+            let refusal = error.filter_rejection();
             text.push_str(if text.is_empty() { "" } else { ", " });
             match refusal {
                 Some((why, pod)) if last == Some(why) => text.push_str(&seen.store().pod_label(pod, seen.spec)),
@@ -144,16 +144,16 @@ impl Drained {
 pub struct Drain {
     node: NodeId,
     settings: Box<DrainSettings>,
-    honors: Honors,
-    stage: Stage,
+    honors: HonoredAnnotations,
+    stage: State,
     /// Cached wake-up conditions, computed when the drain last checked its pods.
-    rest: Option<Box<Rest>>,
+    rest: Option<Box<WakeupCache>>,
 }
 
 /// A drain's cached wake-up conditions, with enough state to detect that none has fired. This lets a tool that drains
 /// many nodes at once recheck only the nodes where something changed.
 #[derive(Clone, Debug)]
-struct Rest {
+struct WakeupCache {
     part: Part,
     /// Time at which the drain rechecks its pods even if nothing changed.
     until: Time,
@@ -168,7 +168,7 @@ struct Rest {
 }
 
 #[derive(Clone, Debug)]
-enum Stage {
+enum State {
     Cordon(Option<u32>),
     List,
     Pods {
@@ -177,7 +177,7 @@ enum Stage {
         alert: Time,
         /// Earliest time at which the drain may finish.
         least: Time,
-        tasks: Vec<Task>,
+        tasks: Vec<EvictionTask>,
     },
     Failed(Vec<DrainError>),
 }
@@ -185,46 +185,61 @@ enum Stage {
 impl Drain {
     /// Creates a drain that cordons the node before evicting its pods.
     pub fn cordon_first(node: NodeId, settings: DrainSettings) -> Drain {
-        Drain { node, settings: Box::new(settings), honors: Honors::Nothing, stage: Stage::Cordon(None), rest: None }
+        Drain {
+            node,
+            settings: Box::new(settings),
+            honors: HonoredAnnotations::Nothing,
+            stage: State::Cordon(None),
+            rest: None,
+        }
     }
 
     /// Creates a drain that skips the cordon, for a node that is already cordoned.
     pub fn of_cordoned(node: NodeId, settings: DrainSettings) -> Drain {
-        Drain { node, settings: Box::new(settings), honors: Honors::Nothing, stage: Stage::List, rest: None }
+        Drain {
+            node,
+            settings: Box::new(settings),
+            honors: HonoredAnnotations::Nothing,
+            stage: State::List,
+            rest: None,
+        }
     }
 
     /// Makes the drain spare pods that have these annotations.
-    pub(super) fn honoring(self, honors: Honors) -> Drain {
+    pub(super) fn honoring_annotations(self, honors: HonoredAnnotations) -> Drain {
         Drain { honors, ..self }
     }
 
     /// Whether a PodDisruptionBudget is still blocking one of the drain's evictions.
     pub fn is_refused(&self) -> bool {
-        let refused = |task: &Task| matches!(task.state, TaskState::Refused { .. });
-        if let Stage::Pods { tasks, .. } = &self.stage { tasks.iter().any(refused) } else { false }
+        let refused = |task: &EvictionTask| matches!(task.state, TaskState::Refused { .. });
+        if let State::Pods { tasks, .. } = &self.stage { tasks.iter().any(refused) } else { false }
     }
 
     /// Advances the drain as far as possible. Returns the result once every pod's task has finished.
     #[inline]
     pub fn step(&mut self, turn: &mut Turn<'_, '_>) -> Option<Drained> {
-        let Some(rest) = self.rest.as_ref().filter(|rest| self.is_undisturbed(rest, turn)) else {
-            return self.go_on(turn);
+        let Some(rest) = self.rest.as_ref().filter(|rest| self.is_cache_valid(rest, turn)) else {
+            return self.advance(turn);
         };
         let answered = rest.asked.is_some_and(|(from, to)| turn.answers_any(from, to));
-        if !answered || self.is_refused_once_more(turn) { None } else { self.go_on(turn) }
+        if !answered || self.absorb_blocked_eviction(turn) { None } else { self.advance(turn) }
     }
 
     /// Fast path for a blocked eviction: handles the response and returns true if the cached wake-up conditions remain
     /// valid. A PDB rejects a node's pods one after another. The first rejection sets the retry time for all of them,
     /// and the last response refreshes the list of blocked pods.
-    fn is_refused_once_more(&mut self, turn: &mut Turn<'_, '_>) -> bool {
-        let (Stage::Pods { deadline, tasks, .. }, Some(rest)) = (&mut self.stage, &self.rest) else { return false };
-        let Some(order) = turn.only_refusal().filter(|order| rest.asked.is_some_and(|(_, last)| *order < last)) else {
+    fn absorb_blocked_eviction(&mut self, turn: &mut Turn<'_, '_>) -> bool {
+        let (State::Pods { deadline, tasks, .. }, Some(rest)) = (&mut self.stage, &self.rest) else { return false };
+        let Some(order) =
+            turn.sole_blocked_eviction().filter(|order| rest.asked.is_some_and(|(_, last)| *order < last))
+        else {
             return false;
         };
-        let asks = |task: &&mut Task| matches!(task.state, TaskState::Asking { order: own, .. } if own == order);
+        let asks =
+            |task: &&mut EvictionTask| matches!(task.state, TaskState::Asking { order: own, .. } if own == order);
         let Some(task) = tasks.iter_mut().find(asks) else { return false };
-        let poll = task.retries(&self.settings);
+        let poll = task.retry_schedule(&self.settings);
         let is_awaited = rest.retries.contains(&poll) && rest.until <= poll.after(turn.now()).min(task.bypass);
         if is_awaited {
             task.step(self.node, &self.settings, *deadline, turn);
@@ -232,14 +247,14 @@ impl Drain {
         is_awaited
     }
 
-    fn go_on(&mut self, turn: &mut Turn<'_, '_>) -> Option<Drained> {
+    fn advance(&mut self, turn: &mut Turn<'_, '_>) -> Option<Drained> {
         self.cordon(turn);
-        self.list(turn);
-        let moved = self.rest.as_ref().is_some_and(|rest| rest.bound != self.bound(turn.seen));
+        self.list_pods(turn);
+        let moved = self.rest.as_ref().is_some_and(|rest| rest.bound != self.bound_pods_summary(turn.seen));
         let drained = match &mut self.stage {
-            Stage::Cordon(_) | Stage::List => None,
-            Stage::Failed(errors) => Some(Drained { pods: 0, retries429: 0, errors: std::mem::take(errors) }),
-            Stage::Pods { deadline, alert, least, tasks } => {
+            State::Cordon(_) | State::List => None,
+            State::Failed(errors) => Some(Drained { pods: 0, retries429: 0, errors: std::mem::take(errors) }),
+            State::Pods { deadline, alert, least, tasks } => {
                 if turn.now() >= *alert {
                     *alert = Time::NEVER;
                     turn.remark(format!(
@@ -248,18 +263,18 @@ impl Drain {
                     ));
                 }
                 if moved {
-                    miss(tasks, turn.seen.pods_on(self.node));
+                    mark_gone_pods(tasks, turn.seen.pods_on(self.node));
                 }
                 for task in tasks.iter_mut() {
                     if task.is_due(turn) {
                         task.step(self.node, &self.settings, *deadline, turn);
                     }
                 }
-                release(tasks, &self.settings, turn);
-                ended(tasks).filter(|_| turn.now() >= *least)
+                release_critical_pods(tasks, &self.settings, turn);
+                result_if_finished(tasks).filter(|_| turn.now() >= *least)
             }
         };
-        match (self.rest_from_now(turn.seen), &mut self.rest) {
+        match (self.build_wakeup_cache(turn.seen), &mut self.rest) {
             (Some(new), Some(rest)) => **rest = new,
             (new, rest) => *rest = new.map(Box::new),
         }
@@ -279,31 +294,31 @@ impl Drain {
     /// Whether none of the wake-up conditions in `rest` can have fired, apart from command responses. If so, the pods
     /// need no recheck.
     #[inline]
-    fn is_undisturbed(&self, rest: &Rest, turn: &Turn<'_, '_>) -> bool {
+    fn is_cache_valid(&self, rest: &WakeupCache, turn: &Turn<'_, '_>) -> bool {
         let now = turn.now();
         now < rest.until
             && turn.seen.api.is_ok()
-            && rest.bound == self.bound(turn.seen)
+            && rest.bound == self.bound_pods_summary(turn.seen)
             && !rest.retries.iter().any(|poll| poll.ticks_at(now))
     }
 
-    fn rest_from_now(&self, seen: &Reported<'_>) -> Option<Rest> {
-        let Stage::Pods { deadline, alert, least, tasks } = &self.stage else { return None };
-        let (mut held, mut asked, mut retries) = (Held::of(tasks.len()), None, Vec::new());
-        held.until(*alert);
-        if seen.now < *least && ended(tasks).is_some() {
-            held.until(*least);
-            held.blocked(NotYet::Pause);
+    fn build_wakeup_cache(&self, seen: &Reported<'_>) -> Option<WakeupCache> {
+        let State::Pods { deadline, alert, least, tasks } = &self.stage else { return None };
+        let (mut held, mut asked, mut retries) = (WakeupSet::with_capacity(tasks.len()), None, Vec::new());
+        held.wake_by(*alert);
+        if seen.now < *least && result_if_finished(tasks).is_some() {
+            held.wake_by(*least);
+            held.add_wait_reason(NotYet::Pause);
         }
         for task in tasks {
-            task.arm(self.node, &self.settings, *deadline, seen, &mut held);
+            task.register_wakeups(self.node, &self.settings, *deadline, seen, &mut held);
             match task.state {
                 TaskState::Asking { order, .. } => {
                     let (from, to) = asked.unwrap_or((order, order));
                     asked = Some((order.min(from), order.max(to)));
                 }
                 TaskState::Refused { .. } => {
-                    let poll = task.retries(&self.settings);
+                    let poll = task.retry_schedule(&self.settings);
                     if !retries.contains(&poll) {
                         retries.push(poll);
                     }
@@ -315,41 +330,48 @@ impl Drain {
                 | TaskState::Over(_) => {}
             }
         }
-        let part = held.shared();
+        let part = held.into_shared();
         let by_time_too = self.settings.skip_wait.is_some() || self.settings.attempts.is_some();
         let until = if by_time_too { Time::ZERO } else { part.alarm().unwrap_or(Time::NEVER) };
-        Some(Rest { part, until, asked, retries, known: seen.store().revision(), bound: self.bound(seen) })
+        Some(WakeupCache {
+            part,
+            until,
+            asked,
+            retries,
+            known: seen.store().revision(),
+            bound: self.bound_pods_summary(seen),
+        })
     }
 
-    fn bound(&self, seen: &Reported<'_>) -> (usize, Option<PodId>) {
+    fn bound_pods_summary(&self, seen: &Reported<'_>) -> (usize, Option<PodId>) {
         let pods = seen.pods_on(self.node);
         (pods.len(), pods.last().copied())
     }
 
     fn cordon(&mut self, turn: &mut Turn<'_, '_>) {
-        let Stage::Cordon(order) = &mut self.stage else { return };
+        let State::Cordon(order) = &mut self.stage else { return };
         let Some(given) = *order else {
             *order = Some(turn.give(Command::Cordon(self.node)));
             return;
         };
         match turn.answer(given) {
             None => {}
-            Some(Ok(())) => self.stage = Stage::List,
-            Some(Err(error)) => self.stage = Stage::Failed(vec![DrainError::Cordon(error)]),
+            Some(Ok(())) => self.stage = State::List,
+            Some(Err(error)) => self.stage = State::Failed(vec![DrainError::Cordon(error)]),
         }
     }
 
-    fn list(&mut self, turn: &mut Turn<'_, '_>) {
-        let Stage::List = self.stage else { return };
+    fn list_pods(&mut self, turn: &mut Turn<'_, '_>) {
+        let State::List = self.stage else { return };
         if let Err(error) = turn.seen.api {
-            self.stage = Stage::Failed(vec![DrainError::List(error)]);
+            self.stage = State::Failed(vec![DrainError::List(error)]);
             return;
         }
         let now = turn.now();
-        let pods = match filters::pods(self.node, &self.settings, turn.seen) {
+        let pods = match filters::pods_to_evict(self.node, &self.settings, turn.seen) {
             Ok(pods) => pods,
             Err(refused) => {
-                self.stage = Stage::Failed(refused);
+                self.stage = State::Failed(refused);
                 return;
             }
         };
@@ -365,21 +387,21 @@ impl Drain {
                 }
                 Some(Bypass::GraceBeforeDeadline) | None => Time::NEVER,
             };
-            let state = match self.honors.spares(*pod, turn.seen) {
+            let state = match self.honors.pod_protection(*pod, turn.seen) {
                 Some(protection) => TaskState::Spared(protection),
                 None if self.settings.critical_last && app.critical => TaskState::Held,
                 None => TaskState::Launching { at: first },
             };
-            Task { pod: *pod, first, retries: 0, bypass, state, gone: false, ticks: Ticks::default() }
+            EvictionTask { pod: *pod, first, retries: 0, bypass, state, gone: false, ticks: CachedPollTimes::default() }
         };
         let tasks = pods.iter().map(&mut task).collect();
         let alert = self.settings.alert.map_or(Time::NEVER, |alert| now + alert);
-        self.stage = Stage::Pods { deadline, alert, least: now + self.settings.least, tasks };
+        self.stage = State::Pods { deadline, alert, least: now + self.settings.least, tasks };
     }
 }
 
 /// Marks the tasks whose pod is no longer in `pods`. Fast when both slices are in the same order, as they usually are.
-fn miss(tasks: &mut [Task], pods: &[PodId]) {
+fn mark_gone_pods(tasks: &mut [EvictionTask], pods: &[PodId]) {
     let mut next = 0;
     for task in tasks.iter_mut().filter(|task| !task.gone) {
         match (next..pods.len()).chain(0..next).find(|place| pods[*place] == task.pod) {
@@ -390,8 +412,8 @@ fn miss(tasks: &mut [Task], pods: &[PodId]) {
 }
 
 /// Evicts the critical pods once all other pods are gone. If any other task failed, the critical pods are left alone.
-fn release(tasks: &mut [Task], settings: &DrainSettings, turn: &mut Turn<'_, '_>) {
-    let held = |task: &Task| matches!(task.state, TaskState::Held);
+fn release_critical_pods(tasks: &mut [EvictionTask], settings: &DrainSettings, turn: &mut Turn<'_, '_>) {
+    let held = |task: &EvictionTask| matches!(task.state, TaskState::Held);
     let others = tasks.iter().filter(|task| !held(task));
     if !settings.critical_last
         || !tasks.iter().any(held)
@@ -402,11 +424,15 @@ fn release(tasks: &mut [Task], settings: &DrainSettings, turn: &mut Turn<'_, '_>
     let failed = others.clone().any(|task| matches!(task.state, TaskState::Over(Some(_))));
     for task in tasks.iter_mut().filter(|task| held(task)) {
         task.first = turn.now();
-        task.state = if failed { TaskState::Over(None) } else { ask(task.pod, settings.past_budgets, settings, turn) };
+        task.state = if failed {
+            TaskState::Over(None)
+        } else {
+            evict_or_delete(task.pod, settings.past_budgets, settings, turn)
+        };
     }
 }
 
-fn ended(tasks: &[Task]) -> Option<Drained> {
+fn result_if_finished(tasks: &[EvictionTask]) -> Option<Drained> {
     let mut errors = Vec::new();
     for task in tasks {
         let TaskState::Over(error) = task.state else { return None };

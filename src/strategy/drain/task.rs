@@ -6,14 +6,14 @@ use crate::base::{Span, Time};
 use crate::strategy::actor::{NotYet, Poll};
 use crate::strategy::annotations::Protection;
 use crate::strategy::turn::Turn;
-use crate::strategy::wait::Held;
+use crate::strategy::wait::WakeupSet;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::command::Command;
 use crate::world::messages::reported::{Reported, Sight};
 use crate::world::store::{ApiError, NodeReady, Revision};
 
 #[derive(Clone, Debug)]
-pub(super) struct Task {
+pub(super) struct EvictionTask {
     pub(super) pod: PodId,
     /// Time of the first eviction attempt, to which retries are aligned. A retry that runs as a separate command is
     /// sent that command's duration after its tick.
@@ -25,13 +25,13 @@ pub(super) struct Task {
     pub(super) state: TaskState,
     /// Whether the pod is no longer on the node.
     pub(super) gone: bool,
-    pub(super) ticks: Ticks,
+    pub(super) ticks: CachedPollTimes,
 }
 
 /// Cached poll times of a task. A drain wakes up for each of its pods, and the cache saves the other tasks from
 /// recomputing theirs.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Ticks {
+pub(super) struct CachedPollTimes {
     /// First poll time since the task last ran.
     next: Time,
     /// First poll time at or after the drain's deadline.
@@ -56,18 +56,18 @@ pub(super) enum TaskState {
     Over(Option<DrainError>),
 }
 
-impl Task {
-    pub(super) fn retries(&self, settings: &DrainSettings) -> Poll {
+impl EvictionTask {
+    pub(super) fn retry_schedule(&self, settings: &DrainSettings) -> Poll {
         Poll { phase: self.first, period: settings.retry }
     }
 
     /// Whether `now` falls within a drain attempt rather than a pause between attempts.
-    fn is_open(&self, settings: &DrainSettings, now: Time) -> bool {
+    fn is_within_attempt(&self, settings: &DrainSettings, now: Time) -> bool {
         settings.attempts.is_none_or(|attempts| attempts.open_from(self.first, now) == now)
     }
 
     /// Returns the first poll time from `tick` on that falls within a drain attempt. Attempts start at poll times.
-    fn next_open(&self, settings: &DrainSettings, tick: Time) -> Time {
+    fn next_poll_in_attempt(&self, settings: &DrainSettings, tick: Time) -> Time {
         settings.attempts.map_or(tick, |attempts| attempts.open_from(self.first, tick))
     }
 
@@ -85,60 +85,64 @@ impl Task {
     }
 
     pub(super) fn step(&mut self, node: NodeId, settings: &DrainSettings, deadline: Time, turn: &mut Turn<'_, '_>) {
-        self.go_on(node, settings, deadline, turn);
+        self.advance(node, settings, deadline, turn);
         let poll = match self.state {
-            TaskState::Refused { .. } => self.retries(settings),
-            TaskState::Leaving { since } => gone_poll(since, settings),
+            TaskState::Refused { .. } => self.retry_schedule(settings),
+            TaskState::Leaving { since } => deletion_poll(since, settings),
             TaskState::Held
             | TaskState::Spared(_)
             | TaskState::Launching { .. }
             | TaskState::Asking { .. }
             | TaskState::Over(_) => return,
         };
-        self.ticks = Ticks { next: poll.from(turn.now()), last: poll.from(deadline) };
+        self.ticks = CachedPollTimes { next: poll.from(turn.now()), last: poll.from(deadline) };
     }
 
-    fn go_on(&mut self, node: NodeId, settings: &DrainSettings, deadline: Time, turn: &mut Turn<'_, '_>) {
+    fn advance(&mut self, node: NodeId, settings: &DrainSettings, deadline: Time, turn: &mut Turn<'_, '_>) {
         let now = turn.now();
         if let TaskState::Asking { order, asked, known } = self.state
             && let Some(result) = turn.answer(order)
         {
-            self.state = self.answered(result, asked, known, now);
+            self.state = self.state_after_response(result, asked, known, now);
         }
         match self.state {
             TaskState::Spared(_) if self.gone => self.state = TaskState::Over(None),
             TaskState::Spared(protection) if now >= protection.until.min(self.bypass) => {
                 self.first = now;
-                self.state = ask(self.pod, now >= self.bypass, settings, turn);
+                self.state = evict_or_delete(self.pod, now >= self.bypass, settings, turn);
             }
             TaskState::Launching { at } if now >= at => {
-                self.state = ask(self.pod, settings.past_budgets, settings, turn);
+                self.state = evict_or_delete(self.pod, settings.past_budgets, settings, turn);
             }
             TaskState::Held
             | TaskState::Spared(_)
             | TaskState::Launching { .. }
             | TaskState::Asking { .. }
             | TaskState::Over(_) => {}
-            TaskState::Refused { .. } if now >= self.bypass => self.state = ask(self.pod, true, settings, turn),
+            TaskState::Refused { .. } if now >= self.bypass => {
+                self.state = evict_or_delete(self.pod, true, settings, turn)
+            }
             TaskState::Refused { asked, known } => {
-                let poll = self.retries(settings);
-                if now > asked && poll.ticks_at(now) && self.is_open(settings, now) {
+                let poll = self.retry_schedule(settings);
+                if now > asked && poll.ticks_at(now) && self.is_within_attempt(settings, now) {
                     self.retries = poll.passed(now);
                     if now >= deadline {
                         self.retries = self.retries.saturating_sub(1);
                         self.state = TaskState::Over(Some(DrainError::Refused(self.pod)));
-                    } else if may_differ(turn.seen, known) {
+                    } else if retry_may_succeed(turn.seen, known) {
                         let script = turn.command_time(settings.retry_time);
                         self.state = match turn.command_time(settings.command_time) + script {
-                            Span::ZERO => ask(self.pod, settings.past_budgets, settings, turn),
+                            Span::ZERO => evict_or_delete(self.pod, settings.past_budgets, settings, turn),
                             time => TaskState::Launching { at: now + time },
                         };
                     }
                 }
             }
-            TaskState::Leaving { since } if gone_poll(since, settings).ticks_at(now) && self.is_open(settings, now) => {
-                let skipped = self.skipped_from(node, settings, turn.seen) <= now;
-                self.state = match self.left(turn.seen) {
+            TaskState::Leaving { since }
+                if deletion_poll(since, settings).ticks_at(now) && self.is_within_attempt(settings, now) =>
+            {
+                let skipped = self.skip_wait_at(node, settings, turn.seen) <= now;
+                self.state = match self.final_state(turn.seen) {
                     Some(state) => state,
                     None if skipped => TaskState::Over(None),
                     None if now >= deadline => TaskState::Over(Some(DrainError::Terminating(self.pod))),
@@ -149,7 +153,7 @@ impl Task {
         }
     }
 
-    fn answered(&self, result: Result<(), ApiError>, asked: Time, known: Revision, now: Time) -> TaskState {
+    fn state_after_response(&self, result: Result<(), ApiError>, asked: Time, known: Revision, now: Time) -> TaskState {
         match result {
             Ok(()) => TaskState::Leaving { since: now },
             Err(ApiError::NotFound) => TaskState::Over(None),
@@ -169,7 +173,7 @@ impl Task {
     }
 
     /// Returns the time from which the drain stops waiting for the pod, even if its object still exists.
-    fn skipped_from(&self, node: NodeId, settings: &DrainSettings, seen: &Reported<'_>) -> Time {
+    fn skip_wait_at(&self, node: NodeId, settings: &DrainSettings, seen: &Reported<'_>) -> Time {
         let Some(skip) = settings.skip_wait else { return Time::NEVER };
         let silent = seen.node(node).is_some_and(|object| object.ready == NodeReady::Unknown);
         let deleting = seen.pod(self.pod).and_then(|object| object.deleting);
@@ -180,7 +184,7 @@ impl Task {
     }
 
     /// Returns the task's final state if polling the terminating pod now would end the task.
-    fn left(&self, seen: &Reported<'_>) -> Option<TaskState> {
+    fn final_state(&self, seen: &Reported<'_>) -> Option<TaskState> {
         match seen.api {
             Err(error) => Some(TaskState::Over(Some(DrainError::Poll(self.pod, error)))),
             Ok(()) => self.gone.then_some(TaskState::Over(None)),
@@ -191,53 +195,58 @@ impl Task {
     /// two polls is not notified again, so the task then sets a timer for the next poll. It also sets one for the poll
     /// that detects the deadline.
     #[inline]
-    pub(super) fn arm(
+    pub(super) fn register_wakeups(
         &self,
         node: NodeId,
         settings: &DrainSettings,
         deadline: Time,
         seen: &Reported<'_>,
-        held: &mut Held,
+        held: &mut WakeupSet,
     ) {
         let (poll, has_changed) = match self.state {
-            TaskState::Launching { at } => return held.until(at),
+            TaskState::Launching { at } => return held.wake_by(at),
             TaskState::Spared(protection) => {
-                held.blocked(protection.reason(seen));
-                held.poll(gone_poll(self.first, settings), Sight::End(self.pod));
-                return held.until(protection.until.min(self.bypass));
+                held.add_wait_reason(protection.wait_reason(seen));
+                held.wake_on_change(deletion_poll(self.first, settings), Sight::End(self.pod));
+                return held.wake_by(protection.until.min(self.bypass));
             }
             TaskState::Over(Some(DrainError::Evict(pod, ApiError::SeveralBudgets))) => {
-                return held.blocked(NotYet::SeveralBudgets { pod });
+                return held.add_wait_reason(NotYet::SeveralBudgets { pod });
             }
             TaskState::Held | TaskState::Asking { .. } | TaskState::Over(_) => return,
             TaskState::Refused { known, .. } => {
-                held.blocked(NotYet::BudgetSpent { pod: self.pod });
-                held.until(self.bypass);
-                held.poll(self.retries(settings), Sight::Anything);
-                (self.retries(settings), may_differ(seen, known))
+                held.add_wait_reason(NotYet::BudgetSpent { pod: self.pod });
+                held.wake_by(self.bypass);
+                held.wake_on_change(self.retry_schedule(settings), Sight::Anything);
+                (self.retry_schedule(settings), retry_may_succeed(seen, known))
             }
             TaskState::Leaving { since } => {
-                let poll = gone_poll(since, settings);
-                held.blocked(NotYet::Terminating { pod: self.pod });
-                held.poll(poll, Sight::End(self.pod));
+                let poll = deletion_poll(since, settings);
+                held.add_wait_reason(NotYet::Terminating { pod: self.pod });
+                held.wake_on_change(poll, Sight::End(self.pod));
                 if let Some(skip) = settings.skip_wait {
-                    held.until(poll.from(self.skipped_from(node, settings, seen)).max(poll.after(seen.now)));
+                    held.wake_by(poll.from(self.skip_wait_at(node, settings, seen)).max(poll.after(seen.now)));
                     if skip.unreachable {
-                        held.poll(poll, Sight::Machines);
+                        held.wake_on_change(poll, Sight::Machines);
                     }
                 }
-                (poll, self.left(seen).is_some())
+                (poll, self.final_state(seen).is_some())
             }
         };
         let next = || if self.ticks.next > seen.now { self.ticks.next } else { poll.after(seen.now) };
-        held.until(if deadline > seen.now { self.ticks.last } else { next() });
+        held.wake_by(if deadline > seen.now { self.ticks.last } else { next() });
         if has_changed {
-            held.until(self.next_open(settings, next()));
+            held.wake_by(self.next_poll_in_attempt(settings, next()));
         }
     }
 }
 
-pub(super) fn ask(pod: PodId, past_budgets: bool, settings: &DrainSettings, turn: &mut Turn<'_, '_>) -> TaskState {
+pub(super) fn evict_or_delete(
+    pod: PodId,
+    past_budgets: bool,
+    settings: &DrainSettings,
+    turn: &mut Turn<'_, '_>,
+) -> TaskState {
     let forced = settings.forced_grace.filter(|_| past_budgets);
     let own = turn.seen.spec.apps[turn.seen.store().pods().app(pod)].grace;
     let shorter = settings.grace_max.filter(|most| own > *most);
@@ -246,11 +255,11 @@ pub(super) fn ask(pod: PodId, past_budgets: bool, settings: &DrainSettings, turn
     TaskState::Asking { order, asked: turn.now(), known: turn.seen.store().revision() }
 }
 
-fn gone_poll(since: Time, settings: &DrainSettings) -> Poll {
+fn deletion_poll(since: Time, settings: &DrainSettings) -> Poll {
     Poll { phase: since, period: settings.look }
 }
 
 /// Whether an eviction that was rejected at revision `known` could get a different response now.
-fn may_differ(seen: &Reported<'_>, known: Revision) -> bool {
+fn retry_may_succeed(seen: &Reported<'_>, known: Revision) -> bool {
     seen.api.is_err() || seen.store().revision() != known
 }

@@ -3,7 +3,7 @@
 use super::*;
 use crate::base::Span;
 use crate::strategy::actor::{Actor, NotYet, Orders, Wait};
-use crate::strategy::stage::{Stage, secs, spec};
+use crate::strategy::test_harness::{Harness, secs, spec};
 use crate::strategy::turn::OrderNumbers;
 use crate::world::messages::command::Answer;
 
@@ -30,27 +30,27 @@ impl Actor for Drainer {
     }
 }
 
-fn stage_of(spec: crate::world::spec::Spec, timeout: Option<Span>) -> Stage {
+fn harness_for(spec: crate::world::spec::Spec, timeout: Option<Span>) -> Harness {
     let settings = DrainSettings { timeout, ..DrainSettings::new() };
     let drain = Drain::cordon_first(NodeId(1), settings);
-    Stage::new(spec, Box::new(Drainer { drain, numbers: OrderNumbers::default() }))
+    Harness::new(spec, Box::new(Drainer { drain, numbers: OrderNumbers::default() }))
 }
 
 /// Creates a cluster with one control-plane node and one worker, `workers-1`, that runs `pods` pods.
-fn stage(pods: usize, timeout: Option<Span>) -> Stage {
-    let mut stage = stage_of(spec(1, 1), timeout);
+fn harness_with_pods(pods: usize, timeout: Option<Span>) -> Harness {
+    let mut stage = harness_for(spec(1, 1), timeout);
     for _ in 0..pods {
-        stage.pod_on("workers-1");
+        stage.add_pod_on("workers-1");
     }
     stage
 }
 
-fn ended_at(stage: &Stage) -> Time {
+fn ended_at(stage: &Harness) -> Time {
     stage.ended.as_ref().expect("the drain has ended").0
 }
 
 #[test]
-fn attempts_are_open_for_their_length_and_pause_longer_after_a_while() {
+fn drain_attempts_have_a_fixed_length_and_later_pauses_are_longer() {
     let attempts = Attempts {
         length: Span::secs(90),
         pause: Span::secs(60),
@@ -65,64 +65,64 @@ fn attempts_are_open_for_their_length_and_pause_longer_after_a_while() {
 }
 
 #[test]
-fn pods_go_all_at_once_and_are_found_gone_on_a_whole_second() {
-    let mut stage = stage(3, None);
-    stage.allow(3);
+fn pods_are_evicted_concurrently_and_polled_every_second_until_gone() {
+    let mut stage = harness_with_pods(3, None);
+    stage.allow_disruptions(3);
     stage.leave = Span::millis(12_300);
     stage.run_until(secs(100));
     // The cordon and the eviction take 10 ms each; after that the drain polls once a second.
     assert_eq!(ended_at(&stage), Time::ZERO + Span::millis(13_020), "{}", stage.transcript());
-    assert_eq!(stage.times("remark: 3 pods, 0 retries"), 1);
+    assert_eq!(stage.count_logged("remark: 3 pods, 0 retries"), 1);
 }
 
 #[test]
-fn a_refused_eviction_is_tried_again_on_a_tick_of_five_seconds_after_something_changed() {
-    let mut stage = stage(1, None);
-    stage.at(secs(62), |stage| stage.allow(1));
+fn a_blocked_eviction_is_retried_at_the_next_five_second_poll_after_a_change() {
+    let mut stage = harness_with_pods(1, None);
+    stage.schedule(secs(62), |stage| stage.allow_disruptions(1));
     stage.run_until(secs(200));
     let tries: Vec<Time> =
         stage.log.iter().filter(|(_, line)| line == "order evict web-0").map(|(at, _)| *at).collect();
     let first = Time::ZERO + Span::millis(10);
     assert_eq!(tries, [first, first + Span::secs(65)], "{}", stage.transcript());
-    assert_eq!(stage.times("remark: 1 pods, 13 retries"), 1, "{}", stage.transcript());
+    assert_eq!(stage.count_logged("remark: 1 pods, 13 retries"), 1, "{}", stage.transcript());
 }
 
 #[test]
-fn a_blocked_drain_is_not_called_while_nothing_changes() {
-    let mut stage = stage(1, None);
+fn a_blocked_drain_is_not_woken_while_nothing_changes() {
+    let mut stage = harness_with_pods(1, None);
     stage.run_until(secs(10));
     let before = stage.calls;
     stage.run_until(secs(100_000));
     assert_eq!(stage.calls, before);
-    assert_eq!(stage.blocked(), [NotYet::BudgetSpent { pod: PodId(0) }]);
+    assert_eq!(stage.wait_reasons(), [NotYet::BudgetSpent { pod: PodId(0) }]);
 }
 
 #[test]
-fn a_change_seen_between_two_ticks_is_not_forgotten_at_the_tick() {
-    let mut stage = stage(2, None);
-    stage.allow(1);
+fn a_change_between_two_polls_is_handled_at_the_next_poll() {
+    let mut stage = harness_with_pods(2, None);
+    stage.allow_disruptions(1);
     // web-0 disappears at 12 s. Its poll wakes the actor between web-1's retries, just after the PDB allows another
     // eviction.
-    stage.at(Time::ZERO + Span::millis(11_900), |stage| stage.allow(1));
+    stage.schedule(Time::ZERO + Span::millis(11_900), |stage| stage.allow_disruptions(1));
     stage.run_until(secs(100));
     let retried = stage.log.iter().filter(|(_, line)| line == "order evict web-1").map(|(at, _)| *at).next_back();
     assert_eq!(retried, Some(Time::ZERO + Span::millis(15_010)), "{}", stage.transcript());
 }
 
 #[test]
-fn two_budgets_on_a_pod_fail_its_task_while_the_others_go_on() {
-    let mut spec = Stage::with_two_budgets(spec(1, 1));
+fn a_pod_with_two_pdbs_fails_to_evict_while_other_evictions_continue() {
+    let mut spec = Harness::with_two_pdbs(spec(1, 1));
     // Before 1.19, evicting a Pending pod also consulted its PDBs.
     spec.control_plane.from = crate::base::Version::new(1, 27, 0);
-    let mut stage = stage_of(spec, None);
-    stage.pod_on("workers-1");
-    let pending = stage.pod_on("workers-1");
+    let mut stage = harness_for(spec, None);
+    stage.add_pod_on("workers-1");
+    let pending = stage.add_pod_on("workers-1");
     let phase = crate::world::store::Phase::Pending;
     let change = crate::world::store::Change::PodStatus { pod: pending, phase, ready: false };
     stage.apply(&change).expect("the pod exists");
     stage.run_until(secs(5));
     let expected = [NotYet::SeveralBudgets { pod: PodId(0) }, NotYet::Terminating { pod: pending }];
-    assert_eq!(stage.blocked(), expected);
+    assert_eq!(stage.wait_reasons(), expected);
     stage.run_until(secs(100));
     let (at, result) = stage.ended.clone().expect("it has ended");
     assert_eq!(at, Time::ZERO + Span::millis(12_020) + Span::ZERO, "{}", stage.transcript());
@@ -131,8 +131,8 @@ fn two_budgets_on_a_pod_fail_its_task_while_the_others_go_on() {
 
 #[test]
 fn a_pod_that_is_gone_before_its_eviction_counts_as_done() {
-    let mut stage = stage(1, None);
-    stage.at(Time::ZERO + Span::millis(15), |stage| {
+    let mut stage = harness_with_pods(1, None);
+    stage.schedule(Time::ZERO + Span::millis(15), |stage| {
         let change = crate::world::store::Change::RemovePod { pod: PodId(0) };
         stage.apply(&change).expect("it exists");
     });
@@ -141,9 +141,9 @@ fn a_pod_that_is_gone_before_its_eviction_counts_as_done() {
 }
 
 #[test]
-fn a_deadline_strikes_a_pod_that_is_still_terminating_at_the_next_second() {
-    let mut stage = stage(1, Some(Span::millis(5_500)));
-    stage.allow(1);
+fn drain_timeout_fails_a_terminating_pod_at_the_next_poll() {
+    let mut stage = harness_with_pods(1, Some(Span::millis(5_500)));
+    stage.allow_disruptions(1);
     stage.leave = Span::secs(60);
     stage.run_until(secs(100));
     assert_eq!(ended_at(&stage), Time::ZERO + Span::millis(6_020), "{}", stage.transcript());
@@ -152,29 +152,29 @@ fn a_deadline_strikes_a_pod_that_is_still_terminating_at_the_next_second() {
 }
 
 #[test]
-fn a_deadline_strikes_a_refused_eviction_when_its_sleep_ends() {
-    let mut stage = stage(1, Some(Span::secs(12)));
+fn drain_timeout_fails_a_blocked_eviction_after_its_retry_delay() {
+    let mut stage = harness_with_pods(1, Some(Span::secs(12)));
     stage.run_until(secs(100));
     assert_eq!(ended_at(&stage), Time::ZERO + Span::millis(15_010), "{}", stage.transcript());
-    assert_eq!(stage.times("remark: 1 pods, 2 retries"), 1);
-    assert_eq!(stage.times("order evict web-0"), 1);
+    assert_eq!(stage.count_logged("remark: 1 pods, 2 retries"), 1);
+    assert_eq!(stage.count_logged("order evict web-0"), 1);
 }
 
 #[test]
-fn an_api_that_falls_silent_fails_a_task_that_polls() {
-    let mut stage = stage(1, None);
-    stage.allow(1);
-    stage.at(Time::ZERO + Span::millis(3_500), |stage| stage.set_api(Err(ApiError::Timeout)));
+fn an_api_outage_fails_the_wait_for_a_terminating_pod() {
+    let mut stage = harness_with_pods(1, None);
+    stage.allow_disruptions(1);
+    stage.schedule(Time::ZERO + Span::millis(3_500), |stage| stage.set_api(Err(ApiError::Timeout)));
     stage.run_until(secs(100));
     assert_eq!(ended_at(&stage), Time::ZERO + Span::millis(4_020), "{}", stage.transcript());
 }
 
 #[test]
-fn a_silence_between_two_polls_is_not_noticed() {
-    let mut stage = stage(1, None);
-    stage.allow(1);
-    stage.at(Time::ZERO + Span::millis(3_200), |stage| stage.set_api(Err(ApiError::Timeout)));
-    stage.at(Time::ZERO + Span::millis(3_800), |stage| stage.set_api(Ok(())));
+fn an_api_outage_between_two_polls_goes_unnoticed() {
+    let mut stage = harness_with_pods(1, None);
+    stage.allow_disruptions(1);
+    stage.schedule(Time::ZERO + Span::millis(3_200), |stage| stage.set_api(Err(ApiError::Timeout)));
+    stage.schedule(Time::ZERO + Span::millis(3_800), |stage| stage.set_api(Ok(())));
     stage.run_until(secs(100));
     assert_eq!(stage.ended.clone().map(|(_, result)| result), Some(Ok(())));
 }

@@ -5,9 +5,9 @@
 
 use std::collections::VecDeque;
 
-use super::gate::Gate;
-use super::member::{Member, RollError, Selected};
+use super::instance_update::{InstanceUpdate, RollingUpdateError, SelectedInstance};
 use super::settings::Settings;
+use super::validation_loop::ValidationLoop;
 use crate::base::{IntOrPercent, Span, Time};
 use crate::strategy::actor::NotYet;
 use crate::strategy::turn::Turn;
@@ -19,11 +19,11 @@ use crate::world::store::ApiError;
 
 /// The state machine of one instance group's rolling update.
 #[derive(Clone, Debug)]
-pub(super) struct Group {
+pub(super) struct GroupUpdate {
     key: GroupKey,
     name: String,
     /// The instances to replace, attached ones before detached ones.
-    selected: Vec<Selected>,
+    selected: Vec<SelectedInstance>,
     /// Whether no instance in the group uses the new template yet, in which case the first is replaced on its own.
     none_updated: bool,
     /// Number of instances to detach up front, so that their replacements launch first.
@@ -33,42 +33,48 @@ pub(super) struct Group {
     drain_and_terminate: bool,
     interval: Span,
     started: usize,
-    running: Vec<Member>,
+    running: Vec<InstanceUpdate>,
     /// Nodes that have the soft taint and are waiting to be replaced.
     premarked: Vec<NodeId>,
     detached: Vec<NodeId>,
-    /// Instances terminated or detached since the last call to `take_leaving`.
+    /// Instances terminated or detached since the last call to `take_removed_instances`.
     leaving: Vec<NodeId>,
-    stage: Stage,
+    stage: State,
 }
 
 /// Progress of adding the soft taint to nodes, one at a time.
 #[derive(Clone, Debug)]
-struct Tainting {
+struct TaintProgress {
     ahead: VecDeque<NodeId>,
     under_way: Option<(u32, NodeId)>,
 }
 
 #[derive(Clone, Debug)]
-enum Stage {
+enum State {
     Begin,
-    FirstGate(Gate),
-    Taint(Tainting),
+    FirstGate(ValidationLoop),
+    Taint(TaintProgress),
     Detach,
     DetachInterval { until: Time },
-    DetachGate(Gate),
+    DetachGate(ValidationLoop),
     Start,
     WaitForOne,
-    Gate(Gate),
+    Gate(ValidationLoop),
     WaitForRest,
-    LastGate(Gate),
-    Abort(RollError),
-    Over(Result<(), RollError>),
+    LastGate(ValidationLoop),
+    Abort(RollingUpdateError),
+    Over(Result<(), RollingUpdateError>),
 }
 
-impl Group {
+impl GroupUpdate {
     /// Creates the rolling update of the `selected` instances in a group of `size` instances.
-    pub(super) fn new(key: GroupKey, name: String, selected: Vec<Selected>, size: u32, settings: &Settings) -> Group {
+    pub(super) fn new(
+        key: GroupKey,
+        name: String,
+        selected: Vec<SelectedInstance>,
+        size: u32,
+        settings: &Settings,
+    ) -> GroupUpdate {
         let unavailable = match settings.max_unavailable {
             // A percentage rounds down, to a minimum of one (kOps `resolveSettings`).
             IntOrPercent::Percent(_) => settings.max_unavailable.of_rounding_down(size).max(1),
@@ -81,7 +87,7 @@ impl Group {
             GroupKey::Pool(_) if settings.cloudonly => (0, settings.node_interval),
             GroupKey::Pool(_) => (wanted, settings.node_interval),
         };
-        Group {
+        GroupUpdate {
             key,
             name,
             none_updated: selected.len() == size as usize,
@@ -94,7 +100,7 @@ impl Group {
             premarked: Vec::new(),
             detached: Vec::new(),
             leaving: Vec::new(),
-            stage: Stage::Begin,
+            stage: State::Begin,
             selected,
         }
     }
@@ -108,12 +114,12 @@ impl Group {
         &self.name
     }
     /// Returns the instances that were terminated or detached since the previous call.
-    pub(super) fn take_leaving(&mut self) -> Vec<NodeId> {
+    pub(super) fn take_removed_instances(&mut self) -> Vec<NodeId> {
         std::mem::take(&mut self.leaving)
     }
     /// Returns the result once the rolling update has finished.
-    pub(super) fn result(&self) -> Option<&Result<(), RollError>> {
-        if let Stage::Over(result) = &self.stage { Some(result) } else { None }
+    pub(super) fn result(&self) -> Option<&Result<(), RollingUpdateError>> {
+        if let State::Over(result) = &self.stage { Some(result) } else { None }
     }
 
     /// Advances each replacement in progress, then the group itself. Returns whether the group's stage advanced.
@@ -126,8 +132,8 @@ impl Group {
                 self.leaving.push(member.node());
             }
         }
-        let Some(next) = self.next(settings, turn) else { return false };
-        if let Stage::Over(_) = next {
+        let Some(next) = self.next_state(settings, turn) else { return false };
+        if let State::Over(_) = next {
             for node in std::mem::take(&mut self.premarked) {
                 turn.end(Unit::Node(node), StepPhase::Premarked);
             }
@@ -136,85 +142,96 @@ impl Group {
         true
     }
 
-    fn next(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> Option<Stage> {
+    fn next_state(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> Option<State> {
         match &mut self.stage {
-            Stage::Begin => Some(self.begin(settings, turn)),
-            Stage::FirstGate(gate) => {
+            State::Begin => Some(self.begin(settings, turn)),
+            State::FirstGate(gate) => {
                 let result = gate.step(turn)?;
-                Some(validated(result, settings, turn).map_or_else(Stage::Abort, |()| self.taint(settings, turn)))
+                Some(
+                    apply_validation_policy(result, settings, turn)
+                        .map_or_else(State::Abort, |()| self.start_tainting(settings, turn)),
+                )
             }
-            Stage::Taint(tainting) => {
+            State::Taint(tainting) => {
                 let tainted = tainting.step(&mut self.premarked, settings, turn)?;
-                Some(tainted.map_or_else(Stage::Abort, |()| self.marked()))
+                Some(tainted.map_or_else(State::Abort, |()| self.state_after_tainting()))
             }
-            Stage::Detach => Some(self.detach(turn)),
-            Stage::DetachInterval { until } => {
+            State::Detach => Some(self.detach_for_surge(turn)),
+            State::DetachInterval { until } => {
                 let over = turn.now() >= *until;
-                over.then(|| Stage::DetachGate(Gate::between(settings, self.key, self.unit(), turn)))
+                over.then(|| {
+                    State::DetachGate(ValidationLoop::after_instance(settings, self.key, self.timeline_unit(), turn))
+                })
             }
-            Stage::DetachGate(gate) => {
+            State::DetachGate(gate) => {
                 let result = gate.step(turn)?;
-                Some(validated(result, settings, turn).map_or_else(Stage::Abort, |()| self.surged(turn)))
+                Some(
+                    apply_validation_policy(result, settings, turn)
+                        .map_or_else(State::Abort, |()| self.state_after_surge(turn)),
+                )
             }
-            Stage::Start => Some(self.start(turn)),
-            Stage::WaitForOne => {
+            State::Start => Some(self.start_next_instance(turn)),
+            State::WaitForOne => {
                 let over = self.running.iter().position(|member| member.result().is_some())?;
-                Some(self.one_over(over, settings, turn))
+                Some(self.on_instance_finished(over, settings, turn))
             }
-            Stage::Gate(gate) => {
+            State::Gate(gate) => {
                 let result = gate.step(turn)?;
-                Some(validated(result, settings, turn).map_or_else(Stage::Abort, |()| self.sweep(Stage::Start)))
+                Some(
+                    apply_validation_policy(result, settings, turn)
+                        .map_or_else(State::Abort, |()| self.collect_finished(State::Start)),
+                )
             }
-            Stage::WaitForRest => self.rest(settings, turn),
-            Stage::LastGate(gate) => {
+            State::WaitForRest => self.await_remaining(settings, turn),
+            State::LastGate(gate) => {
                 let result = gate.step(turn)?;
-                Some(Stage::Over(validated(result, settings, turn)))
+                Some(State::Over(apply_validation_policy(result, settings, turn)))
             }
-            Stage::Abort(error) => {
+            State::Abort(error) => {
                 let error = error.clone();
                 self.running.retain(|member| member.result().is_none());
-                self.running.is_empty().then_some(Stage::Over(Err(error)))
+                self.running.is_empty().then_some(State::Over(Err(error)))
             }
-            Stage::Over(_) => None,
+            State::Over(_) => None,
         }
     }
 
-    fn unit(&self) -> Unit {
+    fn timeline_unit(&self) -> Unit {
         match self.key {
             GroupKey::Pool(pool) => Unit::Pool(pool),
             GroupKey::Master(_) => self.selected.first().map_or(Unit::Masters, |machine| Unit::Node(machine.node)),
         }
     }
 
-    fn begin(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> Stage {
+    fn begin(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> State {
         if self.selected.is_empty() {
-            return Stage::Over(Ok(()));
+            return State::Over(Ok(()));
         }
         if settings.cloudonly {
-            return Stage::Start;
+            return State::Start;
         }
-        Stage::FirstGate(Gate::before_group(settings, self.key, self.unit(), turn))
+        State::FirstGate(ValidationLoop::before_group(settings, self.key, self.timeline_unit(), turn))
     }
 
     /// Starts adding the soft taint to the selected nodes that are not cordoned, if this kOps release does so.
-    fn taint(&self, settings: &Settings, turn: &Turn<'_, '_>) -> Stage {
+    fn start_tainting(&self, settings: &Settings, turn: &Turn<'_, '_>) -> State {
         let schedulable = |node: &NodeId| turn.seen.node(*node).is_some_and(|object| !object.unschedulable);
         let nodes = self.selected.iter().map(|machine| machine.node).filter(schedulable);
         let ahead = if settings.era.soft_taint { nodes.collect() } else { VecDeque::new() };
-        Stage::Taint(Tainting { ahead, under_way: None })
+        State::Taint(TaintProgress { ahead, under_way: None })
     }
 
-    fn marked(&self) -> Stage {
+    fn state_after_tainting(&self) -> State {
         match (self.surge, self.drain_and_terminate) {
-            (0, false) => Stage::Over(Ok(())),
-            (0, true) => Stage::Start,
-            (_, _) => Stage::Detach,
+            (0, false) => State::Over(Ok(())),
+            (0, true) => State::Start,
+            (_, _) => State::Detach,
         }
     }
 
     /// Detaches the surge instances from the end of the list. If no instance uses the new template yet, detaches only
     /// one at first.
-    fn detach(&mut self, turn: &mut Turn<'_, '_>) -> Stage {
+    fn detach_for_surge(&mut self, turn: &mut Turn<'_, '_>) -> State {
         let done = self.detached.len();
         let until = if self.none_updated && done == 0 { 1 } else { self.surge };
         let waiting = self.selected.iter().rev().skip(done).take(until - done);
@@ -227,91 +244,99 @@ impl Group {
             }
         }
         self.none_updated = false;
-        Stage::DetachInterval { until: turn.now() + self.interval }
+        State::DetachInterval { until: turn.now() + self.interval }
     }
 
-    fn surged(&mut self, turn: &mut Turn<'_, '_>) -> Stage {
+    fn state_after_surge(&mut self, turn: &mut Turn<'_, '_>) -> State {
         if self.detached.len() < self.surge {
-            return Stage::Detach;
+            return State::Detach;
         }
         for node in &self.detached {
             turn.end(Unit::Node(*node), StepPhase::SurgeWait);
         }
-        if self.drain_and_terminate { Stage::Start } else { Stage::Over(Ok(())) }
+        if self.drain_and_terminate { State::Start } else { State::Over(Ok(())) }
     }
 
-    fn start(&mut self, turn: &mut Turn<'_, '_>) -> Stage {
-        let Some(machine) = self.selected.get(self.started).cloned() else { return Stage::WaitForRest };
+    fn start_next_instance(&mut self, turn: &mut Turn<'_, '_>) -> State {
+        let Some(machine) = self.selected.get(self.started).cloned() else { return State::WaitForRest };
         self.started += 1;
         if let Some(place) = self.premarked.iter().position(|node| *node == machine.node) {
             turn.end(Unit::Node(machine.node), StepPhase::Premarked);
             self.premarked.remove(place);
         }
-        self.running.push(Member::new(machine, self.interval));
+        self.running.push(InstanceUpdate::new(machine, self.interval));
         let alone = self.none_updated && self.started == 1;
-        if self.running.len() < self.concurrency && !alone { Stage::Start } else { Stage::WaitForOne }
+        if self.running.len() < self.concurrency && !alone { State::Start } else { State::WaitForOne }
     }
 
-    fn one_over(&mut self, which: usize, settings: &Settings, turn: &mut Turn<'_, '_>) -> Stage {
+    fn on_instance_finished(&mut self, which: usize, settings: &Settings, turn: &mut Turn<'_, '_>) -> State {
         let member = self.running.remove(which);
         match member.result() {
-            Some(Err(error)) => Stage::Abort(error.clone()),
-            Some(Ok(())) | None if settings.cloudonly => self.sweep(Stage::Start),
-            Some(Ok(())) | None => Stage::Gate(Gate::between(settings, self.key, Unit::Node(member.node()), turn)),
+            Some(Err(error)) => State::Abort(error.clone()),
+            Some(Ok(())) | None if settings.cloudonly => self.collect_finished(State::Start),
+            Some(Ok(())) | None => {
+                State::Gate(ValidationLoop::after_instance(settings, self.key, Unit::Node(member.node()), turn))
+            }
         }
     }
 
     /// Removes the finished replacements without waiting for the others. Returns `next`, or aborts if any failed.
-    fn sweep(&mut self, next: Stage) -> Stage {
+    fn collect_finished(&mut self, next: State) -> State {
         let failed = self.running.iter().find_map(|member| member.result().and_then(|result| result.clone().err()));
         self.running.retain(|member| member.result().is_none());
-        failed.map_or(next, Stage::Abort)
+        failed.map_or(next, State::Abort)
     }
 
-    fn rest(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> Option<Stage> {
-        let Some(last) = self.running.last().map(Member::node) else { return Some(Stage::Over(Ok(()))) };
-        if let Stage::Abort(error) = self.sweep(Stage::WaitForRest) {
-            return Some(Stage::Abort(error));
+    fn await_remaining(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> Option<State> {
+        let Some(last) = self.running.last().map(InstanceUpdate::node) else { return Some(State::Over(Ok(()))) };
+        if let State::Abort(error) = self.collect_finished(State::WaitForRest) {
+            return Some(State::Abort(error));
         }
         match (self.running.is_empty(), settings.cloudonly) {
             (false, _) => None,
-            (true, true) => Some(Stage::Over(Ok(()))),
-            (true, false) => Some(Stage::LastGate(Gate::between(settings, self.key, Unit::Node(last), turn))),
+            (true, true) => Some(State::Over(Ok(()))),
+            (true, false) => {
+                Some(State::LastGate(ValidationLoop::after_instance(settings, self.key, Unit::Node(last), turn)))
+            }
         }
     }
 
     /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
-    pub(super) fn arm(&mut self, turn: &mut Turn<'_, '_>) {
+    pub(super) fn register_wakeups(&mut self, turn: &mut Turn<'_, '_>) {
         if self.running.len() > 1 {
             turn.wait.parts.reserve(self.running.len());
         }
         for member in &self.running {
-            member.arm(turn);
+            member.register_wakeups(turn);
         }
         match &mut self.stage {
-            Stage::FirstGate(gate) | Stage::DetachGate(gate) | Stage::Gate(gate) | Stage::LastGate(gate) => {
-                gate.arm(turn);
+            State::FirstGate(gate) | State::DetachGate(gate) | State::Gate(gate) | State::LastGate(gate) => {
+                gate.register_wakeups(turn);
             }
-            Stage::DetachInterval { until } => {
+            State::DetachInterval { until } => {
                 turn.until(*until);
                 turn.blocked(NotYet::Pause);
             }
-            Stage::Begin
-            | Stage::Taint(_)
-            | Stage::Detach
-            | Stage::Start
-            | Stage::WaitForOne
-            | Stage::WaitForRest
-            | Stage::Abort(_)
-            | Stage::Over(_) => {}
+            State::Begin
+            | State::Taint(_)
+            | State::Detach
+            | State::Start
+            | State::WaitForOne
+            | State::WaitForRest
+            | State::Abort(_)
+            | State::Over(_) => {}
         }
     }
 }
 
 /// Turns a failed validation into an error, or only logs it if `fail_on_validate_error` is false.
-fn validated(result: Result<(), String>, settings: &Settings, turn: &mut Turn<'_, '_>) -> Result<(), RollError> {
+fn apply_validation_policy(
+    result: Result<(), String>,
+    settings: &Settings,
+    turn: &mut Turn<'_, '_>,
+) -> Result<(), RollingUpdateError> {
     match result {
-        Err(why) if settings.fail_on_validate_error => Err(RollError::Validation(why)),
+        Err(why) if settings.fail_on_validate_error => Err(RollingUpdateError::Validation(why)),
         Err(why) => {
             turn.remark(format!("ignoring error: {why}"));
             Ok(())
@@ -320,7 +345,7 @@ fn validated(result: Result<(), String>, settings: &Settings, turn: &mut Turn<'_
     }
 }
 
-impl Tainting {
+impl TaintProgress {
     /// Taints the nodes one at a time, like kOps `taintAllNeedUpdate`. Returns `None` while a request is in flight. A
     /// node that no longer exists counts as a success.
     fn step(
@@ -328,14 +353,14 @@ impl Tainting {
         premarked: &mut Vec<NodeId>,
         settings: &Settings,
         turn: &mut Turn<'_, '_>,
-    ) -> Option<Result<(), RollError>> {
+    ) -> Option<Result<(), RollingUpdateError>> {
         if let Some((order, node)) = self.under_way {
             match turn.answer(order)? {
                 Ok(()) | Err(ApiError::NotFound) => {}
                 Err(error) => {
                     let text = format!("failed to taint node {}: {}", turn.seen.instance(node).label, error.name());
                     if settings.fail_on_drain_error {
-                        return Some(Err(RollError::Drain(text)));
+                        return Some(Err(RollingUpdateError::Drain(text)));
                     }
                     turn.remark(format!("ignoring error: {text}"));
                 }

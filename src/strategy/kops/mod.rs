@@ -6,63 +6,67 @@
 //! from 2017 to 2020. Not simulated: bastions, interactive runs, warm pools, Karpenter and API-server-only instance
 //! groups, and clouds that reuse node names (where kOps deletes the Node object first).
 
-mod gate;
 mod group;
-mod member;
+mod instance_update;
 mod replacement;
 mod roll;
 mod settings;
 #[cfg(test)]
 mod tests;
+mod validation_loop;
 
 use super::actor::Actor;
 use super::entry::{StrategyEntry, Target};
 use crate::config::{Entry, Setting, Values};
 use crate::world::ids::PoolId;
-use roll::Roll;
-pub(super) use settings::Era;
-use settings::{Defaults, Settings, settings};
+use roll::RollingUpdate;
+pub(super) use settings::ReleaseBehavior;
+use settings::{PresetDefaults, Settings, settings};
 
 /// The `kops` strategy: current kOps releases.
-pub static KOPS: StrategyEntry =
-    StrategyEntry { entry: &NOW, build: |values| build(values, Era::NOW), target: Target::Needed, hides_etcd: false };
+pub static KOPS: StrategyEntry = StrategyEntry {
+    entry: &CURRENT_ENTRY,
+    build: |values| build(values, ReleaseBehavior::CURRENT),
+    target: Target::Needed,
+    hides_etcd: false,
+};
 /// The `kops-1.30` strategy: kOps 1.24 to 1.30.
 pub static KOPS_1_30: StrategyEntry = StrategyEntry {
-    entry: &OF_1_30,
-    build: |values| build(values, Era::OF_1_30),
+    entry: &ENTRY_1_30,
+    build: |values| build(values, ReleaseBehavior::V1_30),
     target: Target::Needed,
     hides_etcd: false,
 };
 /// The `kops-1.15` strategy: kOps 1.15, which relied on validation instead of long waits.
 pub static KOPS_1_15: StrategyEntry = StrategyEntry {
-    entry: &OF_1_15,
-    build: |values| build(values, Era::OF_1_15),
+    entry: &ENTRY_1_15,
+    build: |values| build(values, ReleaseBehavior::V1_15),
     target: Target::Needed,
     hides_etcd: false,
 };
 /// The `kops-2018` strategy: kOps 1.9 to 1.12.
 pub static KOPS_2018: StrategyEntry = StrategyEntry {
-    entry: &OF_2018,
-    build: |values| build(values, Era::OF_2018),
+    entry: &ENTRY_2018,
+    build: |values| build(values, ReleaseBehavior::V1_9),
     target: Target::Needed,
     hides_etcd: false,
 };
 
-fn build(values: &Values, era: Era) -> Box<dyn Actor> {
-    Box::new(Roll::new(Settings::of(values, era)))
+fn build(values: &Values, era: ReleaseBehavior) -> Box<dyn Actor> {
+    Box::new(RollingUpdate::new(Settings::of(values, era)))
 }
 
 /// The actor for a cluster in which some instance groups have their own `rollingUpdate`.
-pub(super) fn with_pools<'v>(
+pub(super) fn build_with_pool_overrides<'v>(
     values: &Values,
-    era: Era,
+    era: ReleaseBehavior,
     pools: impl Iterator<Item = (PoolId, &'v Values)>,
 ) -> Box<dyn Actor> {
     let pools = pools.map(|(pool, own)| (pool, Settings::of(own, era))).collect();
-    Box::new(Roll::new(Settings::of(values, era)).with_pools(pools))
+    Box::new(RollingUpdate::new(Settings::of(values, era)).with_pools(pools))
 }
 
-static NOW: Entry = Entry {
+static CURRENT_ENTRY: Entry = Entry {
     name: "kops",
     about: "Current kOps (`kops reconcile cluster`): replaces control-plane nodes, then workers with one surge node.",
     details: "kOps updates the control plane's launch templates and replaces those nodes one at a time. Only then does \
@@ -75,11 +79,11 @@ static NOW: Entry = Entry {
               worker drain abandons only that instance group. If `instance_groups`, `instance_group_roles`, `force` or \
               `cloudonly` is set, this strategy simulates `kops update cluster --ignore-kubelet-version-skew` followed \
               by `kops rolling-update cluster` on the selected groups.",
-    settings: &NOW_SETTINGS,
+    settings: &CURRENT_SETTINGS,
     sources: SOURCES,
 };
 
-static OF_1_30: Entry = Entry {
+static ENTRY_1_30: Entry = Entry {
     name: "kops-1.30",
     about: "kOps 1.24 to 1.30 (`update cluster`, then `rolling-update cluster`): new workers can be newer than the \
             control plane.",
@@ -87,11 +91,11 @@ static OF_1_30: Entry = Entry {
               and worker launch templates together. A worker launched during the control-plane upgrade, for example \
               by an autoscaler, already runs the new version. A validation that passes on the first attempt after the \
               timeout still counts as a success.",
-    settings: &NOW_SETTINGS,
+    settings: &CURRENT_SETTINGS,
     sources: SOURCES,
 };
 
-static NOW_SETTINGS: [Setting; 17] = settings(&Defaults {
+static CURRENT_SETTINGS: [Setting; 17] = settings(&PresetDefaults {
     control_plane_interval: "\"15s\"",
     node_interval: "\"15s\"",
     post_drain_delay: "\"5s\"",
@@ -103,18 +107,18 @@ static NOW_SETTINGS: [Setting; 17] = settings(&Defaults {
     deregister_control_plane: "true",
 });
 
-static OF_1_15: Entry = Entry {
+static ENTRY_1_15: Entry = Entry {
     name: "kops-1.15",
     about: "kOps 1.15: short waits, one validation between nodes, no surge, no drain timeout.",
     details: "kOps 1.15 works like the `kops` strategy, but without PreferNoSchedule taints, surge or load balancer \
          deregistration. Each instance group starts with one validation, which is not retried. A problem in any \
          instance group fails validation, and validation stops exactly at its timeout. An error in a worker instance \
          group abandons only that group.",
-    settings: &OF_1_15_SETTINGS,
+    settings: &SETTINGS_1_15,
     sources: SOURCES,
 };
 
-static OF_1_15_SETTINGS: [Setting; 17] = settings(&Defaults {
+static SETTINGS_1_15: [Setting; 17] = settings(&PresetDefaults {
     control_plane_interval: "\"15s\"",
     node_interval: "\"15s\"",
     post_drain_delay: "\"5s\"",
@@ -126,18 +130,18 @@ static OF_1_15_SETTINGS: [Setting; 17] = settings(&Defaults {
     deregister_control_plane: "false",
 });
 
-static OF_2018: Entry = Entry {
+static ENTRY_2018: Entry = Entry {
     name: "kops-2018",
     about: "kOps 1.9 to 1.12: long fixed waits, one validation, and control-plane errors do not stop the upgrade.",
     details: "kOps 1.9 to 1.12 works like the `kops-1.15` strategy, but waits five minutes after each control-plane \
               node, four minutes after each worker and 90 seconds after each drain. After an error in a control-plane \
               instance group, kOps continues with the next group, as in 1.9. Each group starts with one validation, \
               so it proceeds only if the cluster looks healthy.",
-    settings: &OF_2018_SETTINGS,
+    settings: &SETTINGS_2018,
     sources: SOURCES,
 };
 
-static OF_2018_SETTINGS: [Setting; 17] = settings(&Defaults {
+static SETTINGS_2018: [Setting; 17] = settings(&PresetDefaults {
     control_plane_interval: "\"5m\"",
     node_interval: "\"4m\"",
     post_drain_delay: "\"90s\"",

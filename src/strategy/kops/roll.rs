@@ -5,10 +5,10 @@
 
 use std::collections::BTreeMap;
 
-use super::group::Group;
-use super::member::{RollError, Selected};
-use super::replacement::Replacement;
-use super::settings::{Roles, Settings};
+use super::group::GroupUpdate;
+use super::instance_update::{RollingUpdateError, SelectedInstance};
+use super::replacement::ReplacementTracker;
+use super::settings::{GroupRoles, Settings};
 use crate::base::{Span, Time};
 use crate::strategy::actor::{Actor, NotYet, Orders, Poll, Wait};
 use crate::strategy::turn::{OrderNumbers, Turn};
@@ -19,24 +19,24 @@ use crate::world::messages::reported::{Instance, Reported};
 
 /// How long `kops reconcile cluster` waits for the API server before the rolling update. Source: kops
 /// `cmd/kops/reconcile_cluster.go`.
-const SERVED_WITHIN: Span = Span::mins(10);
+const API_WAIT_TIMEOUT: Span = Span::mins(10);
 /// Polling interval while waiting for the API server. Source: kops `cmd/kops/validate_cluster.go`, `--interval`.
-const SERVED_LOOKS: Span = Span::secs(10);
+const API_POLL_INTERVAL: Span = Span::secs(10);
 
 /// An operator who runs `kops reconcile cluster`; before 1.31, `kops update cluster` and then `kops rolling-update
 /// cluster`.
 #[derive(Clone, Debug)]
-pub(super) struct Roll {
+pub(super) struct RollingUpdate {
     settings: Settings,
     /// The settings of instance groups that have their own `rollingUpdate`.
     pools: BTreeMap<PoolId, Settings>,
     numbers: OrderNumbers,
-    stage: Stage,
+    stage: State,
     /// The remaining instance groups in order; the first is the current one.
-    groups: Vec<Group>,
+    groups: Vec<GroupUpdate>,
     /// Whether the workers' templates and instance groups are still to be updated after the control plane.
     nodes_follow: bool,
-    replacements: Vec<Replacement>,
+    replacements: Vec<ReplacementTracker>,
     /// The value of `Reported::mark` and the number of replacements at the last check, used to skip a check if neither
     /// has changed.
     watched: Option<(u64, usize)>,
@@ -45,7 +45,7 @@ pub(super) struct Roll {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Stage {
+enum State {
     Before,
     /// The control-plane template has been updated; waiting for the API server to respond.
     Awaiting {
@@ -55,7 +55,7 @@ enum Stage {
     Over,
 }
 
-impl Actor for Roll {
+impl Actor for RollingUpdate {
     fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
         let mut numbers = self.numbers;
         let mut turn = Turn::new(seen, answers, orders, &mut numbers);
@@ -74,11 +74,12 @@ impl Actor for Roll {
     }
 }
 
-impl Roll {
-    pub(super) fn new(settings: Settings) -> Roll {
+impl RollingUpdate {
+    pub(super) fn new(settings: Settings) -> RollingUpdate {
         let (groups, replacements, errors) = (Vec::new(), Vec::new(), Vec::new());
-        let (numbers, stage, nodes_follow) = (OrderNumbers::default(), Stage::Before, settings.reconciles());
-        Roll {
+        let (numbers, stage, nodes_follow) =
+            (OrderNumbers::default(), State::Before, settings.uses_reconcile_command());
+        RollingUpdate {
             settings,
             pools: BTreeMap::new(),
             numbers,
@@ -91,8 +92,8 @@ impl Roll {
         }
     }
 
-    pub(super) fn with_pools(self, pools: BTreeMap<PoolId, Settings>) -> Roll {
-        Roll { pools, ..self }
+    pub(super) fn with_pools(self, pools: BTreeMap<PoolId, Settings>) -> RollingUpdate {
+        RollingUpdate { pools, ..self }
     }
 
     fn settings_of(&self, key: GroupKey) -> &Settings {
@@ -104,7 +105,7 @@ impl Roll {
 
     fn step(&mut self, turn: &mut Turn<'_, '_>) {
         let start = Time::ZERO + self.settings.start;
-        if self.stage == Stage::Before {
+        if self.stage == State::Before {
             if turn.now() < start {
                 turn.until(start);
                 turn.blocked(NotYet::Pause);
@@ -112,20 +113,20 @@ impl Roll {
             }
             self.begin(turn);
         }
-        if let Stage::Awaiting { since } = self.stage {
+        if let State::Awaiting { since } = self.stage {
             self.await_api(since, turn);
         }
-        while self.stage == Stage::Rolling && self.advance(turn) {}
-        self.watch(turn);
-        if self.stage == Stage::Rolling
+        while self.stage == State::Rolling && self.advance(turn) {}
+        self.track_replacements(turn);
+        if self.stage == State::Rolling
             && let Some(group) = self.groups.first_mut()
         {
             if self.replacements.len() > 1 {
                 turn.wait.polls.reserve(self.replacements.len() + 1);
             }
-            group.arm(turn);
+            group.register_wakeups(turn);
             for replacement in &self.replacements {
-                replacement.arm(turn);
+                replacement.register_wakeups(turn);
             }
         }
     }
@@ -133,25 +134,25 @@ impl Roll {
     fn begin(&mut self, turn: &mut Turn<'_, '_>) {
         turn.give(Command::SetTemplate { pool: None, version: turn.seen.goal.plane });
         if self.nodes_follow {
-            self.stage = Stage::Awaiting { since: turn.now() };
+            self.stage = State::Awaiting { since: turn.now() };
             return;
         }
-        self.stage = Stage::Rolling;
-        update_nodes(turn);
+        self.stage = State::Rolling;
+        update_worker_templates(turn);
         if turn.seen.api.is_err() && !self.settings.cloudonly {
             self.finish(Err("kOps stopped because it cannot reach the API server".to_owned()), turn);
             return;
         }
-        self.list(turn);
+        self.list_groups(turn);
     }
 
     fn await_api(&mut self, since: Time, turn: &mut Turn<'_, '_>) {
-        let looks = Poll { phase: since, period: SERVED_LOOKS };
+        let looks = Poll { phase: since, period: API_POLL_INTERVAL };
         let due = looks.ticks_at(turn.now());
         if turn.seen.api.is_ok() && due {
-            self.stage = Stage::Rolling;
-            self.list(turn);
-        } else if due && turn.now() > since + SERVED_WITHIN {
+            self.stage = State::Rolling;
+            self.list_groups(turn);
+        } else if due && turn.now() > since + API_WAIT_TIMEOUT {
             self.finish(Err("waiting for kubernetes API to be served: wait time exceeded".to_owned()), turn);
         } else {
             turn.until(looks.after(turn.now()));
@@ -160,9 +161,9 @@ impl Roll {
     }
 
     /// Lists the instance groups that need a rolling update and stores them in `groups`.
-    fn list(&mut self, turn: &mut Turn<'_, '_>) {
-        let roles = if self.nodes_follow { Roles::ControlPlane } else { self.settings.roles };
-        match groups(self, roles, turn.seen) {
+    fn list_groups(&mut self, turn: &mut Turn<'_, '_>) {
+        let roles = if self.nodes_follow { GroupRoles::ControlPlane } else { self.settings.roles };
+        match groups_to_update(self, roles, turn.seen) {
             Ok(groups) => self.groups = groups,
             Err(unknown) => return self.finish(Err(format!("unknown instance group `{unknown}`")), turn),
         }
@@ -180,8 +181,8 @@ impl Roll {
     fn advance(&mut self, turn: &mut Turn<'_, '_>) -> bool {
         let Some(group) = self.groups.first_mut() else {
             if std::mem::take(&mut self.nodes_follow) {
-                update_nodes(turn);
-                self.list(turn);
+                update_worker_templates(turn);
+                self.list_groups(turn);
                 return true;
             }
             let failed = (!self.errors.is_empty()).then(|| self.errors.join("; "));
@@ -189,21 +190,28 @@ impl Roll {
             return false;
         };
         let moved = group.step(&self.settings, turn);
-        for node in group.take_leaving() {
-            self.replacements.push(Replacement::of(node, turn));
+        for node in group.take_removed_instances() {
+            self.replacements.push(ReplacementTracker::of(node, turn));
         }
         let Some(result) = group.result().cloned() else { return moved };
         let (name, control_plane) = (group.name().to_owned(), group.is_control_plane());
         self.groups.remove(0);
         if let Err(error) = result {
-            self.group_failed(&name, control_plane, &error, turn);
+            self.on_group_failed(&name, control_plane, &error, turn);
         }
         true
     }
 
-    fn group_failed(&mut self, name: &str, control_plane: bool, error: &RollError, turn: &mut Turn<'_, '_>) {
+    fn on_group_failed(
+        &mut self,
+        name: &str,
+        control_plane: bool,
+        error: &RollingUpdateError,
+        turn: &mut Turn<'_, '_>,
+    ) {
         let era = self.settings.era;
-        let stops = if control_plane { era.master_error_stops } else { era.exits_on_timeout && error.is_exitable() };
+        let stops =
+            if control_plane { era.master_error_stops } else { era.exits_on_timeout && error.stops_whole_update() };
         let text = format!("instance group {name}: {error}");
         turn.remark(text.clone());
         self.errors.push(text);
@@ -213,12 +221,12 @@ impl Roll {
     }
 
     fn finish(&mut self, result: Result<(), String>, turn: &mut Turn<'_, '_>) {
-        self.stage = Stage::Over;
+        self.stage = State::Over;
         self.groups.clear();
         turn.orders.ended = Some(result);
     }
 
-    fn watch(&mut self, turn: &mut Turn<'_, '_>) {
+    fn track_replacements(&mut self, turn: &mut Turn<'_, '_>) {
         let mark = turn.seen.mark.filter(|_| turn.seen.api.is_ok());
         if mark.is_some_and(|mark| self.watched == Some((mark, self.replacements.len()))) {
             return;
@@ -226,13 +234,13 @@ impl Roll {
         for replacement in &mut self.replacements {
             replacement.step(turn);
         }
-        self.replacements.retain(Replacement::is_awaited);
+        self.replacements.retain(ReplacementTracker::is_pending);
         self.watched = mark.map(|mark| (mark, self.replacements.len()));
     }
 }
 
 /// Sets the launch templates of the upgraded worker pools to the target version.
-fn update_nodes(turn: &mut Turn<'_, '_>) {
+fn update_worker_templates(turn: &mut Turn<'_, '_>) {
     let version = turn.seen.goal.nodes;
     for pool in turn.seen.spec.pools.ids().filter(|pool| turn.seen.spec.pools[*pool].upgrade) {
         turn.give(Command::SetTemplate { pool: Some(pool), version });
@@ -241,7 +249,7 @@ fn update_nodes(turn: &mut Turn<'_, '_>) {
 
 /// Returns the instance groups with nodes to replace: the control plane first, then by name. Fails with the name of a
 /// requested group that does not exist.
-fn groups(roll: &Roll, roles: Roles, seen: &Reported<'_>) -> Result<Vec<Group>, String> {
+fn groups_to_update(roll: &RollingUpdate, roles: GroupRoles, seen: &Reported<'_>) -> Result<Vec<GroupUpdate>, String> {
     let mut keys: Vec<(bool, String, GroupKey)> = Vec::new();
     for (_, machine) in seen.instances().filter(|(_, machine)| machine.running) {
         let Some(key) = GroupKey::of(machine) else { continue };
@@ -257,23 +265,23 @@ fn groups(roll: &Roll, roles: Roles, seen: &Reported<'_>) -> Result<Vec<Group>, 
     if let Some(unknown) = asked.iter().find(|asked| !keys.iter().any(|(_, name, _)| name == *asked)) {
         return Err(unknown.clone());
     }
-    keys.retain(|(_, name, key)| is_rolled(*key, roles, seen) && (asked.is_empty() || asked.contains(name)));
+    keys.retain(|(_, name, key)| is_group_selected(*key, roles, seen) && (asked.is_empty() || asked.contains(name)));
     keys.sort();
-    Ok(keys.into_iter().filter_map(|(_, name, key)| group(key, name, roll.settings_of(key), seen)).collect())
+    Ok(keys.into_iter().filter_map(|(_, name, key)| group_update(key, name, roll.settings_of(key), seen)).collect())
 }
 
-fn is_rolled(key: GroupKey, roles: Roles, seen: &Reported<'_>) -> bool {
+fn is_group_selected(key: GroupKey, roles: GroupRoles, seen: &Reported<'_>) -> bool {
     let upgraded = |pool: PoolId| seen.spec.pools[pool].upgrade;
     match (key, roles) {
-        (GroupKey::Master(_), Roles::All | Roles::ControlPlane) => !seen.workers_only,
-        (GroupKey::Pool(pool), Roles::All | Roles::Node) => upgraded(pool),
-        (GroupKey::Master(_), Roles::Node) | (GroupKey::Pool(_), Roles::ControlPlane) => false,
+        (GroupKey::Master(_), GroupRoles::All | GroupRoles::ControlPlane) => !seen.workers_only,
+        (GroupKey::Pool(pool), GroupRoles::All | GroupRoles::Node) => upgraded(pool),
+        (GroupKey::Master(_), GroupRoles::Node) | (GroupKey::Pool(_), GroupRoles::ControlPlane) => false,
     }
 }
 
 /// Returns a group's rolling update, or `None` if no instance is outdated, detached by an earlier run or selected by
 /// `force`.
-fn group(key: GroupKey, name: String, settings: &Settings, seen: &Reported<'_>) -> Option<Group> {
+fn group_update(key: GroupKey, name: String, settings: &Settings, seen: &Reported<'_>) -> Option<GroupUpdate> {
     let members = |detached| {
         let of_group = move |(_, machine): &(NodeId, &Instance)| {
             machine.running && machine.detached == detached && GroupKey::of(machine) == Some(key)
@@ -284,12 +292,12 @@ fn group(key: GroupKey, name: String, settings: &Settings, seen: &Reported<'_>) 
     let old = |(_, machine): &(NodeId, &Instance)| {
         settings.force || machine.detached || machine.version != seen.target(machine.pool)
     };
-    let select = |(node, machine): (NodeId, &Instance)| Selected {
+    let select = |(node, machine): (NodeId, &Instance)| SelectedInstance {
         node,
         label: machine.label.clone(),
         registered: seen.node(node).is_some(),
     };
-    let selected: Vec<Selected> = members(false).chain(members(true)).filter(old).map(select).collect();
+    let selected: Vec<SelectedInstance> = members(false).chain(members(true)).filter(old).map(select).collect();
     let size = u32::try_from(size).unwrap_or(u32::MAX);
-    (!selected.is_empty()).then(|| Group::new(key, name, selected, size, settings))
+    (!selected.is_empty()).then(|| GroupUpdate::new(key, name, selected, size, settings))
 }

@@ -5,14 +5,14 @@ use crate::config::{Kind, Setting, Values};
 use crate::strategy::start::START;
 
 /// Delay after a failed validation. Source: kops `cmd/kops/rolling-update_cluster.go`, ValidateTickDuration.
-pub(super) const VALIDATE_TICK: Span = Span::secs(30);
+pub(super) const VALIDATE_RETRY_DELAY: Span = Span::secs(30);
 /// Delay between consecutive successful validations. Source: kops `cmd/kops/rolling-update_cluster.go`,
 /// ValidateSuccessDuration (kops PR 8088).
-pub(super) const VALIDATE_AGAIN: Span = Span::secs(10);
+pub(super) const VALIDATE_SUCCESS_DELAY: Span = Span::secs(10);
 
 /// Behavior that differs between kOps releases, other than flag defaults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::strategy) struct Era {
+pub(in crate::strategy) struct ReleaseBehavior {
     /// QPS and burst of the API client: 20/50 in current releases (kops `configureRESTConfig`), client-go's 5/10 in
     /// older ones.
     pub(super) api_rate: (u32, u32),
@@ -43,9 +43,9 @@ pub(in crate::strategy) struct Era {
     pub(super) master_error_stops: bool,
 }
 
-impl Era {
+impl ReleaseBehavior {
     /// The behavior of kOps 1.32 and later.
-    pub(in crate::strategy) const NOW: Era = Era {
+    pub(in crate::strategy) const CURRENT: ReleaseBehavior = ReleaseBehavior {
         api_rate: (20, 50),
         soft_taint: true,
         deregisters: true,
@@ -58,9 +58,10 @@ impl Era {
         master_error_stops: true,
     };
     /// The behavior of kOps 1.24 to 1.30.
-    pub(in crate::strategy) const OF_1_30: Era = Era { firm_timeout: false, nodes_follow: false, ..Era::NOW };
+    pub(in crate::strategy) const V1_30: ReleaseBehavior =
+        ReleaseBehavior { firm_timeout: false, nodes_follow: false, ..ReleaseBehavior::CURRENT };
     /// The behavior of kOps 1.15.
-    pub(in crate::strategy) const OF_1_15: Era = Era {
+    pub(in crate::strategy) const V1_15: ReleaseBehavior = ReleaseBehavior {
         api_rate: (5, 10),
         soft_taint: false,
         deregisters: false,
@@ -73,12 +74,13 @@ impl Era {
         master_error_stops: true,
     };
     /// The behavior of kOps 1.9 to 1.12. As in 1.9, an error in a control-plane group does not stop the update.
-    pub(in crate::strategy) const OF_2018: Era = Era { master_error_stops: false, ..Era::OF_1_15 };
+    pub(in crate::strategy) const V1_9: ReleaseBehavior =
+        ReleaseBehavior { master_error_stops: false, ..ReleaseBehavior::V1_15 };
 }
 
 /// The roles of the instance groups to update (`--instance-group-roles`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Roles {
+pub(super) enum GroupRoles {
     All,
     ControlPlane,
     Node,
@@ -105,18 +107,18 @@ pub(super) struct Settings {
     pub(super) deregister_control_plane: bool,
     /// Names of the instance groups to update. Empty means all.
     pub(super) instance_groups: Vec<String>,
-    pub(super) roles: Roles,
-    pub(super) era: Era,
+    pub(super) roles: GroupRoles,
+    pub(super) era: ReleaseBehavior,
 }
 
 impl Settings {
     /// Whether to run `kops reconcile cluster`, which has no flags to select instance groups, `force` or `cloudonly`.
-    pub(super) fn reconciles(&self) -> bool {
-        let whole = self.instance_groups.is_empty() && self.roles == Roles::All;
+    pub(super) fn uses_reconcile_command(&self) -> bool {
+        let whole = self.instance_groups.is_empty() && self.roles == GroupRoles::All;
         self.era.nodes_follow && whole && !self.force && !self.cloudonly
     }
 
-    pub(super) fn of(values: &Values, era: Era) -> Settings {
+    pub(super) fn of(values: &Values, era: ReleaseBehavior) -> Settings {
         let names = values.text("instance_groups").split(',').map(str::trim);
         Settings {
             start: values.span("start"),
@@ -136,9 +138,9 @@ impl Settings {
             deregister_control_plane: values.flag("deregister_control_plane"),
             instance_groups: names.filter(|name| !name.is_empty()).map(str::to_owned).collect(),
             roles: match values.choice("instance_group_roles") {
-                "control-plane" => Roles::ControlPlane,
-                "node" => Roles::Node,
-                _ => Roles::All,
+                "control-plane" => GroupRoles::ControlPlane,
+                "node" => GroupRoles::Node,
+                _ => GroupRoles::All,
             },
             era,
         }
@@ -146,7 +148,7 @@ impl Settings {
 }
 
 /// The setting defaults that differ between kOps presets, as TOML values.
-pub(super) struct Defaults {
+pub(super) struct PresetDefaults {
     pub(super) control_plane_interval: &'static str,
     pub(super) node_interval: &'static str,
     pub(super) post_drain_delay: &'static str,
@@ -158,77 +160,89 @@ pub(super) struct Defaults {
     pub(super) deregister_control_plane: &'static str,
 }
 
-const FLAGS: &str = "kops cmd/kops/rolling-update_cluster.go";
-const FIELDS: &str = "kops pkg/instancegroups/settings.go";
+const FLAGS_SOURCE: &str = "kops cmd/kops/rolling-update_cluster.go";
+const FIELDS_SOURCE: &str = "kops pkg/instancegroups/settings.go";
 
-const SPAN: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(7 * 24 * 60) };
+const DURATION: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(7 * 24 * 60) };
 
-const fn setting(key: &'static str, kind: Kind, default: &'static str, about: &'static str) -> Setting {
-    Setting { key, about, kind, default, unit: "", source: FLAGS }
+const fn cli_flag_setting(key: &'static str, kind: Kind, default: &'static str, about: &'static str) -> Setting {
+    Setting { key, about, kind, default, unit: "", source: FLAGS_SOURCE }
 }
 
-const fn field(key: &'static str, kind: Kind, default: &'static str, about: &'static str) -> Setting {
-    Setting { key, about, kind, default, unit: "", source: FIELDS }
+const fn spec_field_setting(key: &'static str, kind: Kind, default: &'static str, about: &'static str) -> Setting {
+    Setting { key, about, kind, default, unit: "", source: FIELDS_SOURCE }
 }
 
 // Descriptions of the settings, named after their keys.
-const CONTROL_PLANE_INTERVAL: &str =
+const CONTROL_PLANE_INTERVAL_HELP: &str =
     "Minimum wait after terminating a control-plane instance (--control-plane-interval).";
-const NODE_INTERVAL: &str = "Minimum wait after terminating a worker instance (--node-interval).";
-const POST_DRAIN_DELAY: &str = "Wait between a successful drain and terminating the instance (--post-drain-delay).";
-const VALIDATION_TIMEOUT: &str = "Maximum wait for the cluster to pass validation (--validation-timeout). kOps \
+const NODE_INTERVAL_HELP: &str = "Minimum wait after terminating a worker instance (--node-interval).";
+const POST_DRAIN_DELAY_HELP: &str =
+    "Wait between a successful drain and terminating the instance (--post-drain-delay).";
+const VALIDATION_TIMEOUT_HELP: &str = "Maximum wait for the cluster to pass validation (--validation-timeout). kOps \
     retries every 30 s, so it may give up that much later.";
-const VALIDATE_COUNT: &str =
+const VALIDATE_COUNT_HELP: &str =
     "Number of consecutive successful validations required, 10 s apart (--validate-count); 0 skips validation.";
-const DRAIN_TIMEOUT: &str = "Time limit for draining a node (--drain-timeout); 0s means no limit.";
-const FAIL_ON_DRAIN_ERROR: &str = "Whether a failed drain stops the update of the instance group \
+const DRAIN_TIMEOUT_HELP: &str = "Time limit for draining a node (--drain-timeout); 0s means no limit.";
+const FAIL_ON_DRAIN_ERROR_HELP: &str = "Whether a failed drain stops the update of the instance group \
     (--fail-on-drain-error). If false, the instance is terminated anyway.";
-const FAIL_ON_VALIDATE_ERROR: &str =
+const FAIL_ON_VALIDATE_ERROR_HELP: &str =
     "Whether a failed cluster validation stops the update of the instance group (--fail-on-validate-error).";
-const CLOUDONLY: &str = "Whether to replace instances without draining nodes or validating the cluster (--cloudonly).";
-const FORCE: &str = "Whether to also replace instances that are already up to date (--force).";
-const MAX_SURGE: &str =
+const CLOUDONLY_HELP: &str =
+    "Whether to replace instances without draining nodes or validating the cluster (--cloudonly).";
+const FORCE_HELP: &str = "Whether to also replace instances that are already up to date (--force).";
+const MAX_SURGE_HELP: &str =
     "Number of extra workers launched in each instance group before old ones are drained (rollingUpdate.maxSurge).";
-const MAX_UNAVAILABLE: &str = "Number of workers in each instance group that may be unavailable at once, in addition \
-    to the surge (rollingUpdate.maxUnavailable). At least 1 if `max_surge` is 0.";
-const DRAIN_AND_TERMINATE: &str = "Whether old nodes are drained and terminated (rollingUpdate.drainAndTerminate). If \
-    false, kOps only taints them and launches the surge instances.";
-const DEREGISTER_CONTROL_PLANE: &str = "Whether to remove a control-plane node from the API load balancer before \
+const MAX_UNAVAILABLE_HELP: &str = "Number of workers in each instance group that may be unavailable at once, in \
+    addition to the surge (rollingUpdate.maxUnavailable). At least 1 if `max_surge` is 0.";
+const DRAIN_AND_TERMINATE_HELP: &str = "Whether old nodes are drained and terminated \
+    (rollingUpdate.drainAndTerminate). If false, kOps only taints them and launches the surge instances.";
+const DEREGISTER_CONTROL_PLANE_HELP: &str = "Whether to remove a control-plane node from the API load balancer before \
     draining it. Ignored if there is only one control-plane node.";
-const INSTANCE_GROUPS: &str = "Comma-separated instance groups to update (--instance-group); empty means all. Each \
-    control-plane node is its own group.";
-const INSTANCE_GROUP_ROLES: &str = "Update only instance groups with this role (--instance-group-roles).";
+const INSTANCE_GROUPS_HELP: &str = "Comma-separated instance groups to update (--instance-group); empty means all. \
+    Each control-plane node is its own group.";
+const INSTANCE_GROUP_ROLES_HELP: &str = "Update only instance groups with this role (--instance-group-roles).";
 
 /// Returns the definitions of all kOps settings, with a preset's defaults.
-pub(super) const fn settings(own: &Defaults) -> [Setting; 17] {
+pub(super) const fn settings(own: &PresetDefaults) -> [Setting; 17] {
     [
         START,
-        setting("control_plane_interval", SPAN, own.control_plane_interval, CONTROL_PLANE_INTERVAL),
-        setting("node_interval", SPAN, own.node_interval, NODE_INTERVAL),
-        setting("post_drain_delay", SPAN, own.post_drain_delay, POST_DRAIN_DELAY),
-        setting("validation_timeout", SPAN, own.validation_timeout, VALIDATION_TIMEOUT),
+        cli_flag_setting("control_plane_interval", DURATION, own.control_plane_interval, CONTROL_PLANE_INTERVAL_HELP),
+        cli_flag_setting("node_interval", DURATION, own.node_interval, NODE_INTERVAL_HELP),
+        cli_flag_setting("post_drain_delay", DURATION, own.post_drain_delay, POST_DRAIN_DELAY_HELP),
+        cli_flag_setting("validation_timeout", DURATION, own.validation_timeout, VALIDATION_TIMEOUT_HELP),
         Setting {
             unit: "successes",
-            ..setting("validate_count", Kind::Count { min: 0, max: 1000 }, own.validate_count, VALIDATE_COUNT)
+            ..cli_flag_setting(
+                "validate_count",
+                Kind::Count { min: 0, max: 1000 },
+                own.validate_count,
+                VALIDATE_COUNT_HELP,
+            )
         },
-        setting("drain_timeout", SPAN, own.drain_timeout, DRAIN_TIMEOUT),
-        setting("fail_on_drain_error", Kind::Bool, "true", FAIL_ON_DRAIN_ERROR),
-        setting("fail_on_validate_error", Kind::Bool, "true", FAIL_ON_VALIDATE_ERROR),
-        setting("cloudonly", Kind::Bool, "false", CLOUDONLY),
-        setting("force", Kind::Bool, "false", FORCE),
-        field("max_surge", Kind::IntOrPercent, own.max_surge, MAX_SURGE),
-        field("max_unavailable", Kind::IntOrPercent, own.max_unavailable, MAX_UNAVAILABLE),
-        field("drain_and_terminate", Kind::Bool, "true", DRAIN_AND_TERMINATE),
+        cli_flag_setting("drain_timeout", DURATION, own.drain_timeout, DRAIN_TIMEOUT_HELP),
+        cli_flag_setting("fail_on_drain_error", Kind::Bool, "true", FAIL_ON_DRAIN_ERROR_HELP),
+        cli_flag_setting("fail_on_validate_error", Kind::Bool, "true", FAIL_ON_VALIDATE_ERROR_HELP),
+        cli_flag_setting("cloudonly", Kind::Bool, "false", CLOUDONLY_HELP),
+        cli_flag_setting("force", Kind::Bool, "false", FORCE_HELP),
+        spec_field_setting("max_surge", Kind::IntOrPercent, own.max_surge, MAX_SURGE_HELP),
+        spec_field_setting("max_unavailable", Kind::IntOrPercent, own.max_unavailable, MAX_UNAVAILABLE_HELP),
+        spec_field_setting("drain_and_terminate", Kind::Bool, "true", DRAIN_AND_TERMINATE_HELP),
         Setting {
             source: "kops pkg/instancegroups/instancegroups.go",
-            ..setting("deregister_control_plane", Kind::Bool, own.deregister_control_plane, DEREGISTER_CONTROL_PLANE)
+            ..cli_flag_setting(
+                "deregister_control_plane",
+                Kind::Bool,
+                own.deregister_control_plane,
+                DEREGISTER_CONTROL_PLANE_HELP,
+            )
         },
-        setting("instance_groups", Kind::Text, "\"\"", INSTANCE_GROUPS),
-        setting(
+        cli_flag_setting("instance_groups", Kind::Text, "\"\"", INSTANCE_GROUPS_HELP),
+        cli_flag_setting(
             "instance_group_roles",
             Kind::Choice(&["all", "control-plane", "node"]),
             "\"all\"",
-            INSTANCE_GROUP_ROLES,
+            INSTANCE_GROUP_ROLES_HELP,
         ),
     ]
 }

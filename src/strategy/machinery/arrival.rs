@@ -56,8 +56,8 @@ impl Group {
     /// Returns the number of zones that the group spans; at least one.
     pub fn zones(self, seen: &Reported<'_>) -> u32 {
         match self {
-            Group::Masters => seen.store().layout().zones(seen.spec, None).len() as u32,
-            Group::Workers(pool) => seen.store().layout().zones(seen.spec, Some(pool)).len() as u32,
+            Group::Masters => seen.store().layout().launch_zones(seen.spec, None).len() as u32,
+            Group::Workers(pool) => seen.store().layout().launch_zones(seen.spec, Some(pool)).len() as u32,
             Group::AllWorkers | Group::Everything => 1,
         }
     }
@@ -155,7 +155,7 @@ impl Machine {
                     let machine = seen.instance(*node);
                     machine.running && place.is_taken_by(machine)
                 };
-                seen.census.in_slot(place.slot).take_while(|node| node.index() >= from).find(takes)
+                seen.census.instances_in_slot(place.slot).take_while(|node| node.index() >= from).find(takes)
             }
         }
     }

@@ -1,10 +1,10 @@
 //! The conditions that a health check (`Gate`) evaluates, and the messages for unmet ones.
 
 use super::arrival::{Group, Machine, Standing};
-use super::select::promised;
+use super::select::awaiting_replacement;
 use crate::base::Id;
-use crate::strategy::budgets::never_allows;
-use crate::strategy::validation::{Relevant, invalid};
+use crate::strategy::pdb_checks::unsatisfiable_pdb_error;
+use crate::strategy::validation::{ValidationScope, first_failure};
 use crate::world::ids::{MasterId, NodeId};
 use crate::world::messages::disturbance::MasterProcess;
 use crate::world::messages::membership::Membership;
@@ -85,7 +85,7 @@ impl Condition {
     }
 
     /// Returns the kind of cluster change that can alter this condition's result.
-    pub(super) const fn sight(self) -> Sight {
+    pub(super) const fn watched_changes(self) -> Sight {
         match self {
             Condition::NodeReady
             | Condition::ExtrasReady
@@ -106,7 +106,7 @@ impl Condition {
 
 /// The nodes that a health check applies to.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Subject<'a> {
+pub(super) struct CheckScope<'a> {
     pub(super) group: Group,
     /// The instance being upgraded, or `None` for a check of the whole group.
     pub(super) machine: Option<Machine>,
@@ -115,21 +115,21 @@ pub(super) struct Subject<'a> {
 }
 
 /// Returns why `condition` is not met, or `None` if it is.
-pub(super) fn unmet(condition: Condition, subject: Subject<'_>, seen: &Reported<'_>) -> Option<String> {
+pub(super) fn unmet_reason(condition: Condition, subject: CheckScope<'_>, seen: &Reported<'_>) -> Option<String> {
     if seen.api.is_err() {
         return Some("the API server is not responding".to_owned());
     }
     match condition {
         Condition::Api => None,
-        Condition::NodeReady => subject.machine.and_then(|machine| not_ready(machine, seen)),
+        Condition::NodeReady => subject.machine.and_then(|machine| not_ready_reason(machine, seen)),
         Condition::StaticPods => {
             let node = subject.machine.and_then(|machine| machine.node(seen))?;
-            seen.instance(node).master.and_then(|master| static_pods(master, false, seen))
+            seen.instance(node).master.and_then(|master| static_pod_problem(master, false, seen))
         }
-        Condition::ControlPlane => control_plane(None, seen),
+        Condition::ControlPlane => control_plane_problem(None, seen),
         Condition::OtherMasters => {
             let own = subject.machine.and_then(|machine| machine.node(seen));
-            control_plane(own, seen)
+            control_plane_problem(own, seen)
         }
         Condition::EtcdSpare if seen.spec.control_plane.replicas == 2 => {
             Some("etcd has only two members, so taking one down would lose quorum".to_owned())
@@ -141,24 +141,24 @@ pub(super) fn unmet(condition: Condition, subject: Subject<'_>, seen: &Reported<
             .map(|master| format!("the etcd member on control-plane node {} is not serving", master.0 + 1)),
         Condition::MemberRemovable => {
             let node = subject.machine.and_then(|machine| machine.node(seen))?;
-            seen.instance(node).master.and_then(|master| not_removable(master, seen))
+            seen.instance(node).master.and_then(|master| member_removal_problem(master, seen))
         }
-        Condition::ExtrasReady => subject.extras.iter().find_map(|machine| not_ready(*machine, seen)),
-        Condition::ExtrasInEachZone => extras_in_each_zone(subject, seen),
-        Condition::GroupReady => group_ready(subject.group, seen),
-        Condition::Apps => apps(seen),
-        Condition::Validation => invalid(seen, Relevant::All).map(|failure| failure.described(seen)),
-        Condition::BudgetsPermit => never_allows(seen.spec),
+        Condition::ExtrasReady => subject.extras.iter().find_map(|machine| not_ready_reason(*machine, seen)),
+        Condition::ExtrasInEachZone => zonal_surge_problem(subject, seen),
+        Condition::GroupReady => group_problem(subject.group, seen),
+        Condition::Apps => workload_problem(seen),
+        Condition::Validation => first_failure(seen, ValidationScope::All).map(|failure| failure.message(seen)),
+        Condition::BudgetsPermit => unsatisfiable_pdb_error(seen.spec),
     }
 }
 
-fn not_ready(machine: Machine, seen: &Reported<'_>) -> Option<String> {
+fn not_ready_reason(machine: Machine, seen: &Reported<'_>) -> Option<String> {
     let standing = machine.standing(seen);
-    let Some(node) = machine.node(seen) else { return not_launched(machine, seen) };
+    let Some(node) = machine.node(seen) else { return not_launched_reason(machine, seen) };
     let label = &seen.instance(node).label;
     match standing {
         Standing::Ready => None,
-        Standing::Awaited => not_launched(machine, seen),
+        Standing::Awaited => not_launched_reason(machine, seen),
         Standing::Booting => Some(format!("instance {label} has not joined the cluster")),
         Standing::Joining => Some(format!("node {label} is not ready")),
     }
@@ -166,7 +166,7 @@ fn not_ready(machine: Machine, seen: &Reported<'_>) -> Option<String> {
 
 /// Describes an instance that has not been launched yet, including the cloud provider's reason if it refused the
 /// launch.
-pub(super) fn not_launched(machine: Machine, seen: &Reported<'_>) -> Option<String> {
+pub(super) fn not_launched_reason(machine: Machine, seen: &Reported<'_>) -> Option<String> {
     let Machine::Coming(..) = machine else { return None };
     Some(match machine.refused(seen) {
         Some(refused) => format!("a new instance could not be launched: {}", refused.why.name()),
@@ -174,7 +174,7 @@ pub(super) fn not_launched(machine: Machine, seen: &Reported<'_>) -> Option<Stri
     })
 }
 
-fn unfit(node: NodeId, seen: &Reported<'_>) -> Option<String> {
+fn node_problem(node: NodeId, seen: &Reported<'_>) -> Option<String> {
     let label = &seen.instance(node).label;
     match seen.node(node) {
         None => Some(format!("instance {label} has not joined the cluster")),
@@ -183,28 +183,28 @@ fn unfit(node: NodeId, seen: &Reported<'_>) -> Option<String> {
     }
 }
 
-fn static_pods(master: MasterId, with_etcd: bool, seen: &Reported<'_>) -> Option<String> {
+fn static_pod_problem(master: MasterId, with_etcd: bool, seen: &Reported<'_>) -> Option<String> {
     let looked_at = MasterProcess::ALL.into_iter().filter(|process| with_etcd || *process != MasterProcess::Etcd);
     let mut failing = looked_at.filter(|process| !seen.static_pod(master, *process).ready);
     failing.next().map(|process| format!("{} on control-plane node {} is not ready", process.name(), master.0 + 1))
 }
 
 /// Returns the first problem with the control-plane nodes, ignoring `except`, which is about to be removed.
-fn control_plane(except: Option<NodeId>, seen: &Reported<'_>) -> Option<String> {
+fn control_plane_problem(except: Option<NodeId>, seen: &Reported<'_>) -> Option<String> {
     let machines = || Group::Masters.machines(seen).filter(|(node, _)| Some(*node) != except);
-    if let Some(why) = machines().find_map(|(node, _)| unfit(node, seen)) {
+    if let Some(why) = machines().find_map(|(node, _)| node_problem(node, seen)) {
         return Some(why);
     }
     let (running, asked) = (machines().count(), seen.spec.control_plane.replicas);
     if except.is_none() && running < asked as usize {
         return Some(format!("only {running} of {asked} control-plane instances are running"));
     }
-    machines().filter_map(|(_, machine)| machine.master).find_map(|master| static_pods(master, true, seen))
+    machines().filter_map(|(_, machine)| machine.master).find_map(|master| static_pod_problem(master, true, seen))
 }
 
 /// Returns why removing this node's etcd member is unsafe, if it is. Source: cluster-api controlplane/kubeadm,
 /// `targetEtcdClusterHealthy` and `targetKubernetesControlPlaneComponentsHealthy`.
-fn not_removable(master: MasterId, seen: &Reported<'_>) -> Option<String> {
+fn member_removal_problem(master: MasterId, seen: &Reported<'_>) -> Option<String> {
     let standing = |member: MasterId| seen.members.standing(member);
     if let Some(learner) = seen.members.members().find(|member| standing(*member) == Some(Membership::Learner)) {
         return Some(format!("the etcd member on control-plane node {} is still a learner", learner.0 + 1));
@@ -217,39 +217,39 @@ fn not_removable(master: MasterId, seen: &Reported<'_>) -> Option<String> {
             "removing this etcd member would lose quorum (healthy members left: {healthy}, needed: {quorum})"
         ));
     }
-    let complete = |member: MasterId| static_pods(member, true, seen).is_none();
+    let complete = |member: MasterId| static_pod_problem(member, true, seen).is_none();
     (!others().any(complete)).then(|| "no other control-plane node has all of its static pods ready".to_owned())
 }
 
-fn group_ready(group: Group, seen: &Reported<'_>) -> Option<String> {
+fn group_problem(group: Group, seen: &Reported<'_>) -> Option<String> {
     let next = match group {
-        Group::Workers(pool) => promised(Some(pool), seen).next(),
-        Group::Masters => promised(None, seen).next(),
+        Group::Workers(pool) => awaiting_replacement(Some(pool), seen).next(),
+        Group::Masters => awaiting_replacement(None, seen).next(),
         Group::AllWorkers | Group::Everything => None,
     };
     let launched =
         |node: NodeId| format!("the replacement for node {} has not been launched yet", seen.instance(node).label);
-    next.map(launched).or_else(|| group.machines(seen).find_map(|(node, _)| unfit(node, seen)))
+    next.map(launched).or_else(|| group.machines(seen).find_map(|(node, _)| node_problem(node, seen)))
 }
 
-fn extras_in_each_zone(subject: Subject<'_>, seen: &Reported<'_>) -> Option<String> {
+fn zonal_surge_problem(subject: CheckScope<'_>, seen: &Reported<'_>) -> Option<String> {
     // Any instance in the group at the target version counts as new, even if this tool did not launch it.
     let new = subject.group.machines(seen).filter(|(_, machine)| machine.version == seen.target(machine.pool));
     let nodes: Vec<NodeId> = new.map(|(node, _)| node).collect();
-    let ready = |node: &NodeId| unfit(*node, seen).is_none();
+    let ready = |node: &NodeId| node_problem(*node, seen).is_none();
     let zone_of = |node: NodeId| seen.instance(node).zone;
     let wanted = subject.group.machines(seen).map(|(_, machine)| machine.zone);
     for zone in wanted {
         if !nodes.iter().any(|node| zone_of(*node) == zone && ready(node)) {
-            let refused = subject.extras.iter().find_map(|machine| not_launched(*machine, seen));
+            let refused = subject.extras.iter().find_map(|machine| not_launched_reason(*machine, seen));
             let why = refused.map_or(String::new(), |why| format!(": {why}"));
             return Some(format!("no new node is ready in zone {}{why}", zone.0 + 1));
         }
     }
-    subject.extras.iter().find_map(|machine| not_ready(*machine, seen))
+    subject.extras.iter().find_map(|machine| not_ready_reason(*machine, seen))
 }
 
-fn apps(seen: &Reported<'_>) -> Option<String> {
+fn workload_problem(seen: &Reported<'_>) -> Option<String> {
     seen.spec.apps.entries().find_map(|(app, asked)| {
         let pods = seen.store().pods_of(app).iter().filter_map(|pod| seen.pod(*pod));
         let ready = pods.filter(|pod| pod.is_healthy()).count();
@@ -259,8 +259,8 @@ fn apps(seen: &Reported<'_>) -> Option<String> {
 }
 
 /// Counts the group's nodes that are not Ready, ignoring those for which `except` returns true.
-pub(super) fn unready(group: Group, except: impl Fn(NodeId) -> bool, seen: &Reported<'_>) -> usize {
-    group.machines(seen).filter(|(node, _)| unfit(*node, seen).is_some() && !except(*node)).count()
+pub(super) fn count_unready(group: Group, except: impl Fn(NodeId) -> bool, seen: &Reported<'_>) -> usize {
+    group.machines(seen).filter(|(node, _)| node_problem(*node, seen).is_some() && !except(*node)).count()
 }
 
 /// Returns the lowest slot in the same zone as slot `like` that is neither occupied by a running instance nor in
@@ -273,6 +273,6 @@ pub(super) fn free_slot(group: Group, like: u32, claimed: &[u32], seen: &Reporte
 }
 
 /// Returns the number of instances launched so far, including terminated ones.
-pub(super) fn launched(seen: &Reported<'_>) -> usize {
+pub(super) fn launched_count(seen: &Reported<'_>) -> usize {
     NodeId::from_index(seen.machines()).index()
 }

@@ -2,7 +2,7 @@
 
 use super::plan::{Drain, OnDeadline};
 use crate::base::Span;
-use crate::strategy::annotations::Honors;
+use crate::strategy::annotations::HonoredAnnotations;
 use crate::strategy::drain::{self, DrainError, DrainSettings, Drained};
 use crate::strategy::turn::Turn;
 use crate::world::ids::NodeId;
@@ -12,13 +12,13 @@ use crate::world::store::ApiError;
 /// How a tool drains a node group, beyond what its plan can express.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct DrainRules {
-    pub(super) honors: Honors,
+    pub(super) honors: HonoredAnnotations,
     /// Whether one timeout covers the drains of all the group's nodes, rather than each.
     pub(super) shares_timeout: bool,
 }
 
 impl DrainRules {
-    pub(super) const PLAIN: DrainRules = DrainRules { honors: Honors::Nothing, shares_timeout: false };
+    pub(super) const DEFAULT: DrainRules = DrainRules { honors: HonoredAnnotations::Nothing, shares_timeout: false };
 }
 
 /// A drain step in progress.
@@ -42,8 +42,12 @@ pub(super) struct DrainFailure {
 
 impl DrainRun {
     /// Starts to drain a node, without cordoning it.
-    pub(super) fn begin(node: NodeId, plan: Drain, honors: Honors) -> DrainRun {
-        DrainRun { drain: drain::Drain::of_cordoned(node, plan.how).honoring(honors), forced: false, gives_up: None }
+    pub(super) fn begin(node: NodeId, plan: Drain, honors: HonoredAnnotations) -> DrainRun {
+        DrainRun {
+            drain: drain::Drain::of_cordoned(node, plan.how).honoring_annotations(honors),
+            forced: false,
+            gives_up: None,
+        }
     }
 
     /// Advances the drain as far as possible. Returns the result once it has finished.
@@ -64,47 +68,48 @@ impl DrainRun {
             turn.remark(text);
         }
         let Some(text) = drained.failure(label, turn.seen) else { return Some(Ok(())) };
-        if self.forced || (is_late(&drained) && plan.on_deadline == OnDeadline::GoOn) {
+        if self.forced || (only_timed_out(&drained) && plan.on_deadline == OnDeadline::GoOn) {
             turn.remark(format!("continuing despite an incomplete drain: {text}"));
             return Some(Ok(()));
         }
         match plan.on_deadline {
-            OnDeadline::Force(wait) if is_late(&drained) => {
+            OnDeadline::Force(wait) if only_timed_out(&drained) => {
                 turn.remark(format!("deleting the remaining pods, bypassing PodDisruptionBudgets: {text}"));
-                self.force(node, plan.how, wait);
+                self.force_delete_pods(node, plan.how, wait);
                 // Start deleting the remaining pods in this same turn.
                 self.drain.step(turn).map(|_| Ok(()))
             }
             OnDeadline::Uncordon => {
-                self.gives_up = Some((turn.give(Command::Uncordon(node)), failure(text, &drained)));
+                self.gives_up = Some((turn.give(Command::Uncordon(node)), drain_failure(text, &drained)));
                 None
             }
-            OnDeadline::Fail | OnDeadline::Force(_) | OnDeadline::GoOn => Some(Err(failure(text, &drained))),
+            OnDeadline::Fail | OnDeadline::Force(_) | OnDeadline::GoOn => Some(Err(drain_failure(text, &drained))),
         }
     }
 
-    fn force(&mut self, node: NodeId, how: DrainSettings, wait: Span) {
+    fn force_delete_pods(&mut self, node: NodeId, how: DrainSettings, wait: Span) {
         self.forced = true;
         let how = DrainSettings { past_budgets: true, timeout: Some(wait), attempts: None, ..how };
         self.drain = drain::Drain::of_cordoned(node, how);
     }
 
     /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
-    pub(super) fn arm(&self, turn: &mut Turn<'_, '_>) {
+    pub(super) fn register_wakeups(&self, turn: &mut Turn<'_, '_>) {
         if self.gives_up.is_none() {
             self.drain.arm(turn);
         }
     }
 }
 
-fn failure(text: String, drained: &Drained) -> DrainFailure {
-    let settled =
-        |error: &DrainError| error.is_refusal() || matches!(error, DrainError::Evict(_, ApiError::SeveralBudgets));
+fn drain_failure(text: String, drained: &Drained) -> DrainFailure {
+    let settled = |error: &DrainError| {
+        error.is_filter_rejection() || matches!(error, DrainError::Evict(_, ApiError::SeveralBudgets))
+    };
     DrainFailure { text, settled: drained.errors.iter().all(settled) }
 }
 
 /// Whether the drain failed only because it timed out.
-fn is_late(drained: &Drained) -> bool {
+fn only_timed_out(drained: &Drained) -> bool {
     let late = |error: &DrainError| matches!(error, DrainError::Refused(_) | DrainError::Terminating(_));
     !drained.errors.is_empty() && drained.errors.iter().all(late)
 }

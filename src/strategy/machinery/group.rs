@@ -1,21 +1,21 @@
 //! The upgrade of one node group: node selection, surge, tainting or cordoning, the per-node upgrades, and the
 //! finishing steps.
 
-mod ahead;
-mod pace;
+mod concurrency;
+mod prepare;
 mod rollback;
 
 use std::collections::VecDeque;
 
 use super::arrival::{Group, Machine};
-use super::back;
-use super::condition::Subject;
+use super::command_batch::CommandBatch;
+use super::condition::CheckScope;
 use super::draining::DrainRules;
-use super::gate::GateRun;
+use super::health_check::HealthCheckRun;
+use super::node_upgrade::{GroupContext, NodeFailure, NodeUpgrade};
 use super::plan::*;
-use super::select::{Selected, select, surplus};
-use super::sweep::Sweep;
-use super::unit::{Crew, Failure, UnitRun};
+use super::rollback_steps;
+use super::select::{SelectedNodes, select_nodes, surplus_count};
 use crate::base::Time;
 use crate::strategy::actor::NotYet;
 use crate::strategy::turn::Turn;
@@ -25,7 +25,7 @@ use crate::world::messages::fact::StepPhase;
 
 /// Why a node group's upgrade was aborted.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Left {
+pub(super) struct GroupAbort {
     /// The error message.
     pub(super) text: String,
     /// Whether the error also stops the whole plan.
@@ -47,7 +47,7 @@ pub(super) struct GroupRun {
     /// Nodes that an interrupted run already upgraded or removed from etcd, each with the index of the step to resume
     /// at.
     half_way: Vec<(NodeId, usize)>,
-    running: Vec<UnitRun>,
+    running: Vec<NodeUpgrade>,
     /// When the first node's upgrade started.
     began: Option<Time>,
     /// When the plan's first stage began.
@@ -70,9 +70,9 @@ pub(super) struct GroupRun {
 #[derive(Clone, Debug)]
 enum State {
     Begin,
-    Before(GateRun),
-    Surge(GateRun),
-    Premark(Sweep),
+    Before(HealthCheckRun),
+    Surge(HealthCheckRun),
+    Premark(CommandBatch),
     Rolling,
     /// Waiting between two batches until this time.
     BatchSoak(Time),
@@ -83,21 +83,21 @@ enum State {
         until: Time,
         rolls_back: bool,
     },
-    FinishGate(usize, GateRun),
+    FinishGate(usize, HealthCheckRun),
     /// Removing the surge nodes, as the finishing step with this index. `running` holds the removal in progress.
     Extras(usize),
     /// Aborting: node upgrades in progress finish, but no new ones start.
-    Abort(Left),
+    Abort(GroupAbort),
     /// Rolling back: returning the old nodes to service.
-    Uncordon(Sweep),
+    Uncordon(CommandBatch),
     /// Rolling back: draining and removing the new nodes.
     Back,
-    Over(Result<(), Left>),
+    Over(Result<(), GroupAbort>),
 }
 
 impl State {
     /// Whether the group is past its preparation and has not finished, aborted or started to roll back.
-    fn goes_forward(&self) -> bool {
+    fn is_upgrading(&self) -> bool {
         match self {
             State::Rolling
             | State::BatchSoak(_)
@@ -122,19 +122,19 @@ impl GroupRun {
         turn: &Turn<'_, '_>,
     ) -> Option<GroupRun> {
         let seen = turn.seen;
-        let Selected { nodes, half_way, size } = select(group, stage, start, turn);
+        let SelectedNodes { nodes, half_way, size } = select_nodes(group, stage, start, turn);
         // Only a single node pool or the control plane can have surge nodes.
         let launches = matches!(group, Group::Masters | Group::Workers(_));
         let (own, others): (Vec<NodeId>, Vec<NodeId>) =
             left_over.iter().partition(|node| launches && group.has(seen.instance(**node), seen));
         *left_over = others;
-        let surplus = if own.is_empty() { 0 } else { surplus(group, seen) };
+        let surplus = if own.is_empty() { 0 } else { surplus_count(group, seen) };
         // An interrupted run may have upgraded every node but not yet removed the surge nodes.
         let shrinks = |last: &Finish| matches!(last, Finish::RemoveExtras(_) | Finish::ShrinkGroup(_));
         let unfinished = !own.is_empty() && stage.finish.iter().any(shrinks);
         (!nodes.is_empty() || unfinished).then(|| GroupRun {
             group,
-            rules: DrainRules::PLAIN,
+            rules: DrainRules::DEFAULT,
             surplus,
             size: size.saturating_sub(own.len()),
             pending: nodes.iter().copied().collect(),
@@ -159,7 +159,7 @@ impl GroupRun {
         GroupRun { waits_since: since, ..self }
     }
 
-    pub(super) fn draining_by(self, rules: DrainRules) -> GroupRun {
+    pub(super) fn with_drain_rules(self, rules: DrainRules) -> GroupRun {
         GroupRun { rules, ..self }
     }
 
@@ -168,36 +168,36 @@ impl GroupRun {
     }
 
     /// Returns the result once the group's upgrade has finished.
-    pub(super) fn result(&self) -> Option<&Result<(), Left>> {
+    pub(super) fn result(&self) -> Option<&Result<(), GroupAbort>> {
         if let State::Over(result) = &self.state { Some(result) } else { None }
     }
 
     /// Advances the group's upgrade as far as possible. `open` is whether the maintenance window lets a node upgrade
     /// start.
     pub(super) fn step(&mut self, stage: &Stage, open: bool, turn: &mut Turn<'_, '_>) {
-        self.step_units(stage, turn);
-        while let Some(next) = self.next(stage, open, turn) {
+        self.step_nodes(stage, turn);
+        while let Some(next) = self.next_state(stage, open, turn) {
             self.state = next;
-            self.step_units(stage, turn);
+            self.step_nodes(stage, turn);
         }
     }
 
-    fn step_units(&mut self, stage: &Stage, turn: &mut Turn<'_, '_>) {
+    fn step_nodes(&mut self, stage: &Stage, turn: &mut Turn<'_, '_>) {
         let (back, on_error) = match self.state {
-            State::Back => (back::steps(self.group, stage), back::on_error(self.group)),
+            State::Back => (rollback_steps::removal_steps(self.group, stage), rollback_steps::error_policy(self.group)),
             _ => (Vec::new(), stage.on_error),
         };
-        let steps = steps(&self.state, stage, &back);
+        let steps = steps_for_state(&self.state, stage, &back);
         let (group, extras, size) = (self.group, self.extras.as_slice(), self.size);
         let (claimed, left_over) = (&mut self.claimed, &mut self.left_over);
-        let surging = self.running.iter().filter(|unit| unit.surges()).count();
-        let taken = self.running.iter().any(|unit| unit.is_alone() && unit.result().is_none());
-        let last = |running: &[UnitRun]| {
+        let surging = self.running.iter().filter(|unit| unit.has_surge_node()).count();
+        let taken = self.running.iter().any(|unit| unit.passed_quorum_guard() && unit.result().is_none());
+        let last = |running: &[NodeUpgrade]| {
             let under_way = running.iter().filter(|unit| unit.result().is_none());
-            under_way.map(UnitRun::at).min().filter(|_| stage.in_step)
+            under_way.map(NodeUpgrade::step_index).min().filter(|_| stage.in_step)
         };
         let held_at = last(&self.running);
-        let mut crew = Crew {
+        let mut crew = GroupContext {
             group,
             stage,
             honors: self.rules.honors,
@@ -213,20 +213,20 @@ impl GroupRun {
         };
         let mut freed = false;
         for unit in &mut self.running {
-            let (surged, alone, over) = (unit.surges(), unit.is_alone(), unit.result().is_some());
+            let (surged, alone, over) = (unit.has_surge_node(), unit.passed_quorum_guard(), unit.result().is_some());
             unit.step(steps, &mut crew, turn);
-            crew.surging += usize::from(!surged && unit.surges());
-            crew.taken |= !alone && unit.is_alone();
-            freed |= unit.is_alone() && !over && unit.result().is_some();
+            crew.surging += usize::from(!surged && unit.has_surge_node());
+            crew.taken |= !alone && unit.passed_quorum_guard();
+            freed |= unit.passed_quorum_guard() && !over && unit.result().is_some();
         }
         // The quorum guard was released or the slowest node finished its step, which may unblock a node that the loop
         // above already visited.
         if freed || last(&self.running) != held_at {
-            self.step_units(stage, turn);
+            self.step_nodes(stage, turn);
         }
     }
 
-    fn next(&mut self, stage: &Stage, open: bool, turn: &mut Turn<'_, '_>) -> Option<State> {
+    fn next_state(&mut self, stage: &Stage, open: bool, turn: &mut Turn<'_, '_>) -> Option<State> {
         if self.cancels_at(stage).is_some_and(|at| turn.now() >= at) {
             return Some(self.cancel("the operator canceled the upgrade", turn));
         }
@@ -234,11 +234,11 @@ impl GroupRun {
             State::Begin => Some(self.begin(stage, turn)),
             State::Before(run) => {
                 let run = *run;
-                self.before(run, stage, turn)
+                self.run_pre_check(run, stage, turn)
             }
             State::Surge(run) => {
                 let run = *run;
-                self.surging(run, stage, turn)
+                self.await_surge_nodes(run, stage, turn)
             }
             State::Premark(sweep) => {
                 let result = sweep.step(matches!(stage.on_error.api, Action::Retry(_)), turn)?;
@@ -246,21 +246,21 @@ impl GroupRun {
                 let why = result.err().map(|error| {
                     format!("failed to taint or cordon the old nodes before replacing them: {}", error.name())
                 });
-                let failed = why.map(|why| self.left(Class::Api, why, stage, turn));
-                Some(failed.unwrap_or_else(|| self.marked(stage, turn)))
+                let failed = why.map(|why| self.fail_group(Class::Api, why, stage, turn));
+                Some(failed.unwrap_or_else(|| self.state_after_marking(stage, turn)))
             }
-            State::Rolling => self.roll(stage, open, turn),
+            State::Rolling => self.upgrade_nodes(stage, open, turn),
             State::BatchSoak(until) => (turn.now() >= *until).then_some(State::Rolling),
             State::Finish(at) => {
                 let at = *at;
-                Some(self.finish(at, stage, turn))
+                Some(self.run_finish_step(at, stage, turn))
             }
             State::FinishSoak { at, until, rolls_back } => {
                 let (next, rolls_back) = (State::Finish(*at + 1), *rolls_back);
                 (turn.now() >= *until).then(|| {
                     turn.end(self.group.unit(), StepPhase::Soak);
                     if rolls_back {
-                        self.go_back("the operator found a problem during the soak period", turn)
+                        self.start_rollback("the operator found a problem during the soak period", turn)
                     } else {
                         next
                     }
@@ -268,11 +268,11 @@ impl GroupRun {
             }
             State::FinishGate(at, run) => {
                 let (at, run) = (*at, *run);
-                self.finish_gate(at, run, stage, turn)
+                self.run_final_check(at, run, stage, turn)
             }
             State::Extras(at) => {
                 let at = *at;
-                self.extras_go(at, stage, turn)
+                self.remove_surge_nodes(at, stage, turn)
             }
             State::Abort(left) => {
                 let left = left.clone();
@@ -281,7 +281,7 @@ impl GroupRun {
             }
             // Failed commands are retried until they succeed.
             State::Uncordon(sweep) => sweep.step(true, turn).map(|_| State::Back),
-            State::Back => self.back(turn),
+            State::Back => self.roll_back_next_node(turn),
             State::Over(_) => None,
         }
     }
@@ -289,29 +289,35 @@ impl GroupRun {
     /// Returns when the operator will cancel this group's upgrade, if that is configured and still possible.
     fn cancels_at(&self, stage: &Stage) -> Option<Time> {
         let after = stage.rollback.after.filter(|_| !self.retired)?;
-        self.began.filter(|_| self.state.goes_forward()).map(|began| began + after)
+        self.began.filter(|_| self.state.is_upgrading()).map(|began| began + after)
     }
 
-    fn before(&mut self, mut run: GateRun, stage: &Stage, turn: &mut Turn<'_, '_>) -> Option<State> {
+    fn run_pre_check(&mut self, mut run: HealthCheckRun, stage: &Stage, turn: &mut Turn<'_, '_>) -> Option<State> {
         let gate = stage.before.as_ref()?;
-        let result = run.step(gate, self.subject(), turn);
+        let result = run.step(gate, self.check_scope(), turn);
         self.state = State::Before(run);
-        Some(self.checked(result?, gate.class, stage, turn).unwrap_or_else(|| self.prepare(stage, turn)))
+        Some(self.state_if_failed(result?, gate.class, stage, turn).unwrap_or_else(|| self.prepare(stage, turn)))
     }
 
-    fn finish_gate(&mut self, at: usize, mut run: GateRun, stage: &Stage, turn: &mut Turn<'_, '_>) -> Option<State> {
+    fn run_final_check(
+        &mut self,
+        at: usize,
+        mut run: HealthCheckRun,
+        stage: &Stage,
+        turn: &mut Turn<'_, '_>,
+    ) -> Option<State> {
         let Some(Finish::Gate(gate)) = stage.finish.get(at) else { return Some(State::Finish(at + 1)) };
-        let result = run.step(gate, self.subject(), turn);
+        let result = run.step(gate, self.check_scope(), turn);
         self.state = State::FinishGate(at, run);
-        Some(self.checked(result?, gate.class, stage, turn).unwrap_or(State::Finish(at + 1)))
+        Some(self.state_if_failed(result?, gate.class, stage, turn).unwrap_or(State::Finish(at + 1)))
     }
 
-    fn subject(&self) -> Subject<'_> {
-        Subject { group: self.group, machine: None, extras: &self.extras }
+    fn check_scope(&self) -> CheckScope<'_> {
+        CheckScope { group: self.group, machine: None, extras: &self.extras }
     }
 
     /// Returns the state to enter after a failed health check, or `None` if the check passed or its failure is ignored.
-    fn checked(
+    fn state_if_failed(
         &mut self,
         result: Result<(), String>,
         class: Class,
@@ -323,7 +329,7 @@ impl GroupRun {
             turn.remark(format!("ignoring error: {why}"));
             return None;
         }
-        Some(self.left(class, why, stage, turn))
+        Some(self.fail_group(class, why, stage, turn))
     }
 
     fn begin(&mut self, stage: &Stage, turn: &mut Turn<'_, '_>) -> State {
@@ -340,14 +346,14 @@ impl GroupRun {
             turn.give(Command::SeparateGroup(pool));
         }
         match &stage.before {
-            Some(gate) => State::Before(GateRun::begin(gate, turn.now())),
+            Some(gate) => State::Before(HealthCheckRun::begin(gate, turn.now())),
             None => self.prepare(stage, turn),
         }
     }
 
-    fn roll(&mut self, stage: &Stage, open: bool, turn: &mut Turn<'_, '_>) -> Option<State> {
+    fn upgrade_nodes(&mut self, stage: &Stage, open: bool, turn: &mut Turn<'_, '_>) -> Option<State> {
         let before = self.running.len();
-        if let Some(left) = self.collect(stage, turn) {
+        if let Some(left) = self.collect_finished(stage, turn) {
             return Some(left);
         }
         let over = before - self.running.len();
@@ -361,15 +367,15 @@ impl GroupRun {
         {
             return Some(State::BatchSoak(turn.now() + soak));
         }
-        let begins = if open { self.begins(stage, turn) } else { 0 };
+        let begins = if open { self.startable_count(stage, turn) } else { 0 };
         let waited = stage.limit.is_some_and(|limit| limit.waited) && self.began.is_none();
         let since = if waited { self.waits_since } else { turn.now() };
         let under_way = self.running.len();
         for _ in 0..begins {
-            let next = self.next_index(stage, turn).and_then(|next| self.pending.remove(next));
+            let next = self.next_pending_index(stage, turn).and_then(|next| self.pending.remove(next));
             let Some(node) = next else { break };
             let resumed = self.half_way.iter().find(|(other, _)| *other == node).map_or(0, |(_, at)| *at);
-            self.running.push(UnitRun::from_step(node, resumed, since));
+            self.running.push(NodeUpgrade::from_step(node, resumed, since));
             self.began.get_or_insert(turn.now());
         }
         (self.running.len() > under_way).then_some(State::Rolling)
@@ -377,8 +383,8 @@ impl GroupRun {
 
     /// Removes finished node upgrades from `running` and handles their failures. Returns the next state if a failure
     /// ends the group's upgrade.
-    fn collect(&mut self, stage: &Stage, turn: &mut Turn<'_, '_>) -> Option<State> {
-        let mut failed: Vec<(NodeId, Failure)> = Vec::new();
+    fn collect_finished(&mut self, stage: &Stage, turn: &mut Turn<'_, '_>) -> Option<State> {
+        let mut failed: Vec<(NodeId, NodeFailure)> = Vec::new();
         for unit in &self.running {
             if let Some(Err(failure)) = unit.result() {
                 failed.push((unit.node(), failure.clone()));
@@ -405,13 +411,13 @@ impl GroupRun {
                 | Action::Retry(_)
                 | Action::Hold
                 | Action::Ignore
-                | Action::RollBack => return Some(self.left(failure.class, failure.text, stage, turn)),
+                | Action::RollBack => return Some(self.fail_group(failure.class, failure.text, stage, turn)),
             }
         }
         None
     }
 
-    fn finish(&mut self, at: usize, stage: &Stage, turn: &mut Turn<'_, '_>) -> State {
+    fn run_finish_step(&mut self, at: usize, stage: &Stage, turn: &mut Turn<'_, '_>) -> State {
         match stage.finish.get(at) {
             None => State::Over(Ok(())),
             Some(Finish::Soak { span, rollback_after }) => {
@@ -423,7 +429,7 @@ impl GroupRun {
                 State::FinishSoak { at, until, rolls_back }
             }
             // Delay the first check by one interval so that it sees the effect of the commands just sent.
-            Some(Finish::Gate(gate)) => State::FinishGate(at, GateRun::begin(gate, turn.now() + gate.every)),
+            Some(Finish::Gate(gate)) => State::FinishGate(at, HealthCheckRun::begin(gate, turn.now() + gate.every)),
             Some(Finish::RemoveExtras(_)) => {
                 let nodes: Vec<NodeId> = self.extras.iter().filter_map(|machine| machine.node(turn.seen)).collect();
                 // Keep one surge node for each quarantined node.
@@ -449,8 +455,8 @@ impl GroupRun {
         }
     }
 
-    fn extras_go(&mut self, at: usize, stage: &Stage, turn: &mut Turn<'_, '_>) -> Option<State> {
-        if let Some(left) = self.collect(stage, turn) {
+    fn remove_surge_nodes(&mut self, at: usize, stage: &Stage, turn: &mut Turn<'_, '_>) -> Option<State> {
+        if let Some(left) = self.collect_finished(stage, turn) {
             return Some(left);
         }
         if !self.running.is_empty() {
@@ -458,7 +464,7 @@ impl GroupRun {
         }
         match self.pending.pop_front() {
             Some(node) => {
-                self.running.push(UnitRun::new(node, turn.now()));
+                self.running.push(NodeUpgrade::new(node, turn.now()));
                 Some(State::Extras(at))
             }
             None => Some(State::Finish(at + 1)),
@@ -466,29 +472,30 @@ impl GroupRun {
     }
 
     /// Reports an error that ends the group's upgrade and returns the next state: rollback or abort.
-    fn left(&mut self, class: Class, text: String, stage: &Stage, turn: &mut Turn<'_, '_>) -> State {
+    fn fail_group(&mut self, class: Class, text: String, stage: &Stage, turn: &mut Turn<'_, '_>) -> State {
         let text = format!("node group {}: {text}", self.group.name(turn.seen));
         turn.remark(text.clone());
         match stage.on_error.of(class) {
-            Action::RollBack if !self.retired => self.go_back(&text, turn),
+            Action::RollBack if !self.retired => self.start_rollback(&text, turn),
             action => {
                 self.pending.clear();
-                State::Abort(Left { text, stops: action != Action::StopGroup })
+                State::Abort(GroupAbort { text, stops: action != Action::StopGroup })
             }
         }
     }
 
     /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
-    pub(super) fn arm(&mut self, stage: &Stage, open: bool, turn: &mut Turn<'_, '_>) {
+    pub(super) fn register_wakeups(&mut self, stage: &Stage, open: bool, turn: &mut Turn<'_, '_>) {
         if let Some(at) = self.cancels_at(stage) {
             turn.until(at);
         }
-        let back = if let State::Back = self.state { back::steps(self.group, stage) } else { Vec::new() };
-        let steps = steps(&self.state, stage, &back);
+        let back =
+            if let State::Back = self.state { rollback_steps::removal_steps(self.group, stage) } else { Vec::new() };
+        let steps = steps_for_state(&self.state, stage, &back);
         let (group, extras, size, on_error) = (self.group, self.extras.as_slice(), self.size, &stage.on_error);
         let (claimed, left_over) = (&mut self.claimed, &mut self.left_over);
         let (surging, taken, held_at) = (0, false, None);
-        let crew = Crew {
+        let crew = GroupContext {
             group,
             stage,
             honors: self.rules.honors,
@@ -503,20 +510,24 @@ impl GroupRun {
             held_at,
         };
         for unit in &self.running {
-            unit.arm(steps, &crew, turn);
+            unit.register_wakeups(steps, &crew, turn);
         }
         match &self.state {
-            State::Before(run) => stage.before.iter().for_each(|gate| run.arm(gate, self.subject(), turn)),
-            State::Surge(run) => stage.surge.iter().for_each(|surge| run.arm(&surge.until, self.subject(), turn)),
-            State::Premark(sweep) | State::Uncordon(sweep) => sweep.arm(turn),
-            State::Rolling if open => self.arm_pending(stage, turn),
+            State::Before(run) => {
+                stage.before.iter().for_each(|gate| run.register_wakeups(gate, self.check_scope(), turn))
+            }
+            State::Surge(run) => {
+                stage.surge.iter().for_each(|surge| run.register_wakeups(&surge.until, self.check_scope(), turn))
+            }
+            State::Premark(sweep) | State::Uncordon(sweep) => sweep.register_wakeups(turn),
+            State::Rolling if open => self.watch_pending_nodes(stage, turn),
             State::BatchSoak(until) | State::FinishSoak { until, .. } => {
                 turn.until(*until);
                 turn.blocked(NotYet::Pause);
             }
             State::FinishGate(at, run) => {
                 if let Some(Finish::Gate(gate)) = stage.finish.get(*at) {
-                    run.arm(gate, self.subject(), turn);
+                    run.register_wakeups(gate, self.check_scope(), turn);
                 }
             }
             State::Rolling
@@ -531,7 +542,7 @@ impl GroupRun {
 }
 
 /// Returns the per-node steps that apply in `state`: upgrade, surge node removal or rollback (`back`).
-fn steps<'s>(state: &State, stage: &'s Stage, back: &'s [Step]) -> &'s [Step] {
+fn steps_for_state<'s>(state: &State, stage: &'s Stage, back: &'s [Step]) -> &'s [Step] {
     match state {
         State::Extras(at) => match stage.finish.get(*at) {
             Some(Finish::RemoveExtras(steps) | Finish::ShrinkGroup(steps)) => steps,

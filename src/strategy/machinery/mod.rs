@@ -13,25 +13,25 @@
 //! strategy would use these as primitives.
 
 pub mod arrival;
-mod back;
+mod command_batch;
 pub mod condition;
 mod draining;
-mod gate;
 mod group;
+mod health_check;
+mod node_upgrade;
 mod order;
 pub mod parts;
 pub mod plan;
+mod rollback_steps;
 mod rollout;
 mod run;
 mod select;
 mod settings;
+mod static_pods;
 mod surge;
-mod swap;
-mod sweep;
 #[cfg(test)]
 mod tests;
 pub mod toml;
-mod unit;
 
 pub use arrival::Group;
 pub use condition::Condition;

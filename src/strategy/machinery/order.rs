@@ -10,14 +10,14 @@ use crate::world::purpose::Purpose;
 
 /// Returns the polling schedule of the agent on `node`, which has a random offset. `None` unless the stage uses
 /// `Pace::Lock`.
-pub(super) fn looks(node: NodeId, stage: &Stage, turn: &Turn<'_, '_>) -> Option<Poll> {
+pub(super) fn agent_poll_schedule(node: NodeId, stage: &Stage, turn: &Turn<'_, '_>) -> Option<Poll> {
     let Pace::Lock { period, .. } = stage.pace else { return None };
     let name = Name::new("agent").with(Name::new(&turn.seen.instance(node).label));
     Some(Poll { phase: Time::ZERO + turn.seen.draw(Purpose::Operator, name, 0).span_below(period), period })
 }
 
 /// Sorts `nodes` into upgrade order.
-pub(super) fn put_in_order(nodes: &mut [NodeId], order: Order, seen: &Reported<'_>) {
+pub(super) fn sort_for_upgrade(nodes: &mut [NodeId], order: Order, seen: &Reported<'_>) {
     let label = |node: &NodeId| Name::new(&seen.instance(*node).label);
     match order {
         Order::List | Order::EmptyFirst => {}

@@ -87,7 +87,7 @@ pub fn drain_within(timeout: Span) -> Step {
 }
 
 /// Returns a `kubectl drain` step that uses the `drain_timeout` setting and the flags configured in `values`.
-pub(in crate::strategy) fn typed_within(values: &Values) -> Step {
+pub(in crate::strategy) fn kubectl_drain_step(values: &Values) -> Step {
     let timeout = Some(values.span("drain_timeout")).filter(|timeout| !timeout.is_zero());
     let how = DrainSettings { timeout, ..typed_drain(values).unwrap_or_default() };
     Step::Drain(Drain { how, on_deadline: OnDeadline::Fail })
@@ -128,7 +128,7 @@ pub fn managed_control_plane() -> Stage {
         Step::Deregister,
         Step::Wait(StepPhase::Detaching, MANAGED_DEREGISTRATION),
         Step::Transition(Transition::Terminate),
-        Step::Gate(Gate::of(vec![Condition::NodeReady, Condition::ControlPlane], MANAGED_LOOKS)),
+        Step::Gate(Gate::of(vec![Condition::NodeReady, Condition::ControlPlane], MANAGED_POLL_INTERVAL)),
     ];
     Stage { order: Order::Random, ..Stage::of("control plane", Groups::Masters, steps) }
 }
@@ -137,20 +137,21 @@ pub fn managed_control_plane() -> Stage {
 /// that is not healthy within `deadline` is removed, and those already replaced are rolled back the same way.
 pub fn reverting_control_plane(deadline: Span) -> Stage {
     let steps = master_behind_its_successor(Some(deadline));
-    let on_error = OnError { gate: Action::RollBack, provision: Action::RollBack, ..OnError::retries(MANAGED_LOOKS) };
+    let on_error =
+        OnError { gate: Action::RollBack, provision: Action::RollBack, ..OnError::retries(MANAGED_POLL_INTERVAL) };
     Stage { order: Order::Random, on_error, ..Stage::of("control plane", Groups::Masters, steps) }
 }
 
 /// Returns the steps that launch a new control-plane node, wait until it serves, and then remove the old one from the
 /// load balancer and etcd and terminate it.
 pub fn master_behind_its_successor(deadline: Option<Span>) -> Vec<Step> {
-    let serves = Gate::of(vec![Condition::NodeReady, Condition::ControlPlane], MANAGED_LOOKS);
+    let serves = Gate::of(vec![Condition::NodeReady, Condition::ControlPlane], MANAGED_POLL_INTERVAL);
     vec![
         Step::Surge { most: Amount::count(1), until: Gate { deadline, ..serves } },
         Step::MoveLeader,
         Step::Deregister,
         Step::Wait(StepPhase::Detaching, MANAGED_DEREGISTRATION),
-        Step::Gate(Gate::of(vec![Condition::MemberRemovable], MANAGED_LOOKS)),
+        Step::Gate(Gate::of(vec![Condition::MemberRemovable], MANAGED_POLL_INTERVAL)),
         Step::RemoveMember,
         Step::Transition(Transition::Replace),
     ]
@@ -159,7 +160,7 @@ pub fn master_behind_its_successor(deadline: Option<Span>) -> Vec<Step> {
 /// Time for a managed load balancer to deregister a replica. Estimate: longer than a typical deregistration.
 const MANAGED_DEREGISTRATION: Span = Span::secs(30);
 /// Polling interval of health checks on a managed control plane. Estimate.
-const MANAGED_LOOKS: Span = Span::secs(10);
+const MANAGED_POLL_INTERVAL: Span = Span::secs(10);
 
 /// Returns a step that launches a node's replacement first, for at most `surge` nodes at a time. Further nodes proceed
 /// without one.
@@ -187,14 +188,14 @@ pub fn blue_green(name: &str, green: IntOrPercent, ready: Gate, steps: Vec<Step>
 /// Returns a stage that replaces up to `most` control-plane nodes at a time. Each is cordoned, drained for at most 15
 /// minutes and terminated; the next starts when the replacement and its static pods are Ready.
 pub fn replaced_masters(most: Amount) -> Stage {
-    let drain = drain_within(MASTER_DRAIN);
-    Stage::of("masters", Groups::Masters, replaced(drain, MASTER_SETTLE)).at_once(most)
+    let drain = drain_within(CONTROL_PLANE_DRAIN_TIMEOUT);
+    Stage::of("masters", Groups::Masters, replaced(drain, POST_DRAIN_DELAY)).at_once(most)
 }
 
 /// Drain timeout for a control-plane node, as in kOps (`cmd/kops/rolling-update_cluster.go`, DrainTimeout).
-const MASTER_DRAIN: Span = Span::mins(15);
+const CONTROL_PLANE_DRAIN_TIMEOUT: Span = Span::mins(15);
 /// Delay after draining a control-plane node, as in kOps (PostDrainDelay).
-const MASTER_SETTLE: Span = Span::secs(5);
+const POST_DRAIN_DELAY: Span = Span::secs(5);
 
 /// Returns the steps that cordon, drain and terminate a node, then wait for its replacement to be Ready. `settle` is
 /// the delay after the drain.

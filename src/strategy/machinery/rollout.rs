@@ -15,7 +15,7 @@ use crate::world::messages::reported::{Reported, Sight};
 use crate::world::spec::{Keeper, RolloutKind};
 
 /// Delay before a failed restart request is retried, as if the operator reran the command. Estimate.
-const AGAIN: Span = Span::secs(5);
+const RETRY_DELAY: Span = Span::secs(5);
 
 /// A workload rollout in progress.
 #[derive(Clone, Debug)]
@@ -56,27 +56,27 @@ impl RolloutRun {
             State::Asked(order) => {
                 match turn.answer(order)? {
                     Ok(()) => self.state = State::Waits { since: now },
-                    Err(_) => self.state = State::Before(now + AGAIN),
+                    Err(_) => self.state = State::Before(now + RETRY_DELAY),
                 }
                 None
             }
             State::Waits { since } => {
                 let name = &turn.seen.spec.apps[self.app].name;
-                let why = unfinished(self.app, turn.seen)?;
+                let why = rollout_status(self.app, turn.seen)?;
                 match why {
-                    Progress::Complete => Some(Ok(())),
-                    Progress::Stalls => Some(Err(format!("the rollout of {name} exceeded its progress deadline"))),
-                    Progress::Waits(why) if self.deadline.is_some_and(|deadline| now >= since + deadline) => {
+                    RolloutStatus::Complete => Some(Ok(())),
+                    RolloutStatus::Stalls => Some(Err(format!("the rollout of {name} exceeded its progress deadline"))),
+                    RolloutStatus::Waits(why) if self.deadline.is_some_and(|deadline| now >= since + deadline) => {
                         Some(Err(format!("the rollout of {name} timed out: {why}")))
                     }
-                    Progress::Waits(_) => None,
+                    RolloutStatus::Waits(_) => None,
                 }
             }
         }
     }
 
     /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
-    pub(super) fn arm(&self, turn: &mut Turn<'_, '_>) {
+    pub(super) fn register_wakeups(&self, turn: &mut Turn<'_, '_>) {
         match self.state {
             State::Before(at) => turn.until(at),
             State::Asked(_) => {}
@@ -84,7 +84,7 @@ impl RolloutRun {
                 let poll = Poll { phase: since, period: WATCHES };
                 turn.poll(poll, Sight::Anything);
                 turn.until(self.deadline.map_or(Time::NEVER, |deadline| poll.from(since + deadline)));
-                if let Some(Progress::Waits(why)) = unfinished(self.app, turn.seen) {
+                if let Some(RolloutStatus::Waits(why)) = rollout_status(self.app, turn.seen) {
                     turn.blocked(NotYet::Gate(why));
                 }
             }
@@ -92,7 +92,7 @@ impl RolloutRun {
     }
 }
 
-enum Progress {
+enum RolloutStatus {
     Complete,
     /// The Deployment's Progressing condition is False.
     Stalls,
@@ -100,12 +100,12 @@ enum Progress {
 }
 
 /// Returns the rollout's progress, or `None` while the API server is not responding.
-fn unfinished(app: AppId, seen: &Reported<'_>) -> Option<Progress> {
+fn rollout_status(app: AppId, seen: &Reported<'_>) -> Option<RolloutStatus> {
     seen.api.ok()?;
     let (store, asked) = (seen.store(), &seen.spec.apps[app]);
     let object = store.deployments().now(app);
     if asked.rollout.kind == RolloutKind::OnDelete {
-        return Some(Progress::Complete);
+        return Some(RolloutStatus::Complete);
     }
     let (mut updated, mut available, mut old) = (0, 0, 0);
     for pod in store.pods_of(app).iter().map(|pod| store.pods().now(*pod)).filter(|pod| pod.is_live()) {
@@ -118,14 +118,15 @@ fn unfinished(app: AppId, seen: &Reported<'_>) -> Option<Progress> {
     let held = if asked.is_stateful() { asked.rollout.partition.min(object.replicas) } else { 0 };
     let wanted = seen.pods_wanted(app) - held;
     Some(match (updated, available) {
-        _ if object.stalls => Progress::Stalls,
+        _ if object.stalls => RolloutStatus::Stalls,
         (updated, _) if updated < wanted => {
-            Progress::Waits(format!("rollout of {}: {updated} of {wanted} pods are updated", asked.name))
+            RolloutStatus::Waits(format!("rollout of {}: {updated} of {wanted} pods are updated", asked.name))
         }
-        _ if old > held => Progress::Waits(format!("rollout of {}: {old} old pod(s) still running", asked.name)),
-        (_, available) if available < wanted => {
-            Progress::Waits(format!("rollout of {}: {available} of {wanted} updated pods are available", asked.name))
-        }
-        _ => Progress::Complete,
+        _ if old > held => RolloutStatus::Waits(format!("rollout of {}: {old} old pod(s) still running", asked.name)),
+        (_, available) if available < wanted => RolloutStatus::Waits(format!(
+            "rollout of {}: {available} of {wanted} updated pods are available",
+            asked.name
+        )),
+        _ => RolloutStatus::Complete,
     })
 }

@@ -8,10 +8,10 @@ use super::draining::DrainRules;
 use super::group::GroupRun;
 use super::plan::{Groups, Plan, Stage, Window};
 use super::rollout::RolloutRun;
-use super::select::left_over;
+use super::select::leftover_surge_nodes;
 use crate::base::{ColdSort, Time};
 use crate::strategy::actor::{Actor, NotYet, Orders, Wait};
-use crate::strategy::annotations::Honors;
+use crate::strategy::annotations::HonoredAnnotations;
 use crate::strategy::start::waits_for;
 use crate::strategy::turn::{OrderNumbers, Turn};
 use crate::world::ids::{NodeId, PoolId};
@@ -21,7 +21,7 @@ use crate::world::messages::reported::Reported;
 /// An upgrade tool that executes a `Plan`.
 #[derive(Clone, Debug)]
 pub struct Run {
-    program: Arc<Program>,
+    program: Arc<RunConfig>,
     numbers: OrderNumbers,
     /// Index of the current stage.
     stage: usize,
@@ -43,18 +43,18 @@ pub struct Run {
 
 /// The immutable part of a run. All fields of [`Plan`] are public, so adding these to it would break the API.
 #[derive(Clone, Debug)]
-struct Program {
+struct RunConfig {
     plan: Plan,
     rules: DrainRules,
     /// Per-pool overrides of the plan's last stage.
     pools: BTreeMap<PoolId, (Stage, DrainRules)>,
 }
 
-impl Program {
+impl RunConfig {
     /// Returns the stage and drain rules for `group`, after per-pool overrides. `stage` must be a reference
     /// into the plan.
     fn for_group<'p>(&'p self, stage: &'p Stage, group: Group) -> (&'p Stage, DrainRules) {
-        let Group::Workers(pool) = group else { return (stage, DrainRules::PLAIN) };
+        let Group::Workers(pool) = group else { return (stage, DrainRules::DEFAULT) };
         let is_last = self.plan.stages.last().is_some_and(|last| std::ptr::eq(last, stage));
         self.pools.get(&pool).filter(|_| is_last).map_or((stage, self.rules), |(own, rules)| (own, *rules))
     }
@@ -94,7 +94,7 @@ impl Run {
     /// Creates a run of `plan` that has not started yet.
     pub fn new(plan: Plan) -> Run {
         Run {
-            program: Arc::new(Program { plan, rules: DrainRules::PLAIN, pools: BTreeMap::new() }),
+            program: Arc::new(RunConfig { plan, rules: DrainRules::DEFAULT, pools: BTreeMap::new() }),
             numbers: OrderNumbers::default(),
             stage: 0,
             delayed: Time::ZERO,
@@ -109,7 +109,7 @@ impl Run {
     }
 
     /// Makes the run honor these annotations in node pools.
-    pub(in crate::strategy) fn honoring(mut self, honors: Honors) -> Run {
+    pub(in crate::strategy) fn honoring_annotations(mut self, honors: HonoredAnnotations) -> Run {
         Arc::make_mut(&mut self.program).rules.honors = honors;
         self
     }
@@ -121,7 +121,7 @@ impl Run {
     }
 
     /// Upgrades one node pool as the last stage of `other` does.
-    pub(in crate::strategy) fn with_pool(mut self, pool: PoolId, other: &Run) -> Run {
+    pub(in crate::strategy) fn with_pool_override(mut self, pool: PoolId, other: &Run) -> Run {
         let own = other.program.plan.stages.last().map(|stage| (pool, (stage.clone(), other.program.rules)));
         Arc::make_mut(&mut self.program).pools.extend(own);
         self
@@ -135,8 +135,8 @@ impl Run {
                 return;
             }
             self.state = State::Staged;
-            self.left_over = left_over(turn);
-            if let Err(unknown) = self.stage_begins(plan, turn) {
+            self.left_over = leftover_surge_nodes(turn);
+            if let Err(unknown) = self.begin_stage(plan, turn) {
                 return self.finish(Err(unknown), turn);
             }
         }
@@ -151,11 +151,11 @@ impl Run {
                 turn.blocked(NotYet::Pause);
             }
             if let Some(rollout) = &self.rollout {
-                rollout.arm(turn);
+                rollout.register_wakeups(turn);
             }
             for group in &mut self.running {
                 let (own, _) = program.for_group(stage, group.group());
-                group.arm(own, finishes || stage.any_time || closed_until.is_none(), turn);
+                group.register_wakeups(own, finishes || stage.any_time || closed_until.is_none(), turn);
             }
             if let Some(opens) = closed_until.filter(|_| !stage.any_time) {
                 turn.until(opens);
@@ -165,7 +165,7 @@ impl Run {
     }
 
     /// Advances the current stage. Returns true if a group or a stage started, so that another call may make progress.
-    fn advance(&mut self, program: &Program, open: bool, turn: &mut Turn<'_, '_>) -> bool {
+    fn advance(&mut self, program: &RunConfig, open: bool, turn: &mut Turn<'_, '_>) -> bool {
         let plan = &program.plan;
         let Some(stage) = plan.stages.get(self.stage) else {
             let failed = (!self.errors.is_empty()).then(|| self.errors.join("; "));
@@ -189,7 +189,7 @@ impl Run {
             false
         });
         if stops {
-            return self.stop(rolled_back, turn);
+            return self.fail_after_rollbacks(rolled_back, turn);
         }
         if turn.now() < self.delayed {
             return false;
@@ -210,12 +210,12 @@ impl Run {
             let since = *self.began.get_or_insert(turn.now());
             let (own, rules) = program.for_group(stage, group);
             let group = GroupRun::new(group, own, start, &mut self.left_over, turn);
-            self.running.extend(group.map(|group| group.waiting_since(since).draining_by(rules)));
+            self.running.extend(group.map(|group| group.waiting_since(since).with_drain_rules(rules)));
             began = true;
         }
         if self.running.is_empty() && self.ahead.is_empty() {
             self.stage += 1;
-            if let Err(unknown) = self.stage_begins(plan, turn) {
+            if let Err(unknown) = self.begin_stage(plan, turn) {
                 self.finish(Err(unknown), turn);
                 return false;
             }
@@ -226,7 +226,7 @@ impl Run {
 
     /// Fails the plan, but only after the groups that are rolling back have finished. If one group has `rolled_back`,
     /// the others that still can do so follow. Returns whether any group is left.
-    fn stop(&mut self, rolled_back: bool, turn: &mut Turn<'_, '_>) -> bool {
+    fn fail_after_rollbacks(&mut self, rolled_back: bool, turn: &mut Turn<'_, '_>) -> bool {
         self.ahead.clear();
         if rolled_back {
             self.running.iter_mut().for_each(|group| group.follow_rollback(turn));
@@ -239,18 +239,18 @@ impl Run {
     }
 
     /// The position in `ahead` of a group that may start now. Groups whose stage is not `together` take turns.
-    fn next_group(&self, program: &Program, stage: &Stage) -> Option<usize> {
+    fn next_group(&self, program: &RunConfig, stage: &Stage) -> Option<usize> {
         let takes_turns = |group: Group| !program.for_group(stage, group).0.together;
         let is_busy = self.running.iter().any(|running| takes_turns(running.group()));
         self.ahead.iter().position(|group| !is_busy || !takes_turns(*group))
     }
 
-    fn stage_begins(&mut self, plan: &Plan, turn: &Turn<'_, '_>) -> Result<(), String> {
+    fn begin_stage(&mut self, plan: &Plan, turn: &Turn<'_, '_>) -> Result<(), String> {
         self.ahead = match plan.stages.get(self.stage) {
             Some(stage) => {
                 self.delayed = turn.now() + stage.delay;
                 self.rollout = stage.rollout.as_ref().map(|asked| RolloutRun::new(asked, turn.seen)).transpose()?;
-                groups(stage, turn.seen)?
+                groups_of_stage(stage, turn.seen)?
             }
             None => Vec::new(),
         };
@@ -287,7 +287,7 @@ impl Window {
 }
 
 /// Returns a stage's node groups in upgrade order. Fails if the stage names an unknown node pool.
-fn groups(stage: &Stage, seen: &Reported<'_>) -> Result<Vec<Group>, String> {
+fn groups_of_stage(stage: &Stage, seen: &Reported<'_>) -> Result<Vec<Group>, String> {
     let mut pools: Vec<PoolId> = seen.spec.pools.ids().filter(|pool| seen.spec.pools[*pool].upgrade).collect();
     pools.cold_sort_by(|one, other| seen.spec.pools[*one].name.cmp(&seen.spec.pools[*other].name));
     let workers = pools.iter().map(|pool| Group::Workers(*pool));

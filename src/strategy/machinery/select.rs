@@ -2,7 +2,7 @@
 //! state between runs, so this is inferred from the cluster: an old version, a cordoned node or a surplus instance.
 
 use super::arrival::Group;
-use super::order::put_in_order;
+use super::order::sort_for_upgrade;
 use super::plan::{Select, Stage, Step};
 use crate::base::Time;
 use crate::strategy::turn::Turn;
@@ -12,7 +12,7 @@ use crate::world::messages::reported::{Instance, Reported};
 
 /// The nodes to upgrade, in order. `half_way` lists those that an interrupted run already upgraded or removed from
 /// etcd, each with the index of the step to resume at.
-pub(super) struct Selected {
+pub(super) struct SelectedNodes {
     pub(super) nodes: Vec<NodeId>,
     pub(super) half_way: Vec<(NodeId, usize)>,
     /// Number of running instances in the group, excluding those terminated in this turn.
@@ -20,8 +20,8 @@ pub(super) struct Selected {
 }
 
 /// Selects the nodes of `group` to upgrade. `start` is when the plan's first run started.
-pub(super) fn select(group: Group, stage: &Stage, start: Time, turn: &Turn<'_, '_>) -> Selected {
-    let (seen, leaving) = (turn.seen, sent_away(turn));
+pub(super) fn select_nodes(group: Group, stage: &Stage, start: Time, turn: &Turn<'_, '_>) -> SelectedNodes {
+    let (seen, leaving) = (turn.seen, just_terminated(turn));
     let machines: Vec<(NodeId, &Instance)> =
         group.machines(seen).filter(|(node, _)| leaving.binary_search(node).is_err()).collect();
     let done = |node: NodeId, machine: &Instance| match stage.select {
@@ -36,11 +36,11 @@ pub(super) fn select(group: Group, stage: &Stage, start: Time, turn: &Turn<'_, '
         let (done, left): (Vec<_>, Vec<_>) = machines.iter().partition(|(node, machine)| done(*node, machine));
         (done.into_iter().map(|(node, _)| node).collect(), left.into_iter().map(|(node, _)| node).collect())
     };
-    put_in_order(&mut nodes, stage.order, seen);
+    sort_for_upgrade(&mut nodes, stage.order, seen);
     if let Select::First(amount) = stage.select {
         nodes.truncate(amount.of(machines.len()).max(1));
     }
-    let next = after_transition(&stage.steps);
+    let next = resume_step_index(&stage.steps);
     let mut half_way: Vec<(NodeId, usize)> = next.map_or_else(Vec::new, |next| {
         finished.into_iter().filter(|node| cordoned(*node)).map(|node| (node, next)).collect()
     });
@@ -50,11 +50,11 @@ pub(super) fn select(group: Group, stage: &Stage, start: Time, turn: &Turn<'_, '
         half_way.extend(nodes.extract_if(.., |node| has_left_etcd(*node, seen)).map(|node| (node, removal + 1)));
     }
     nodes.splice(0..0, half_way.iter().map(|(node, _)| *node));
-    Selected { nodes, half_way, size: machines.len() }
+    SelectedNodes { nodes, half_way, size: machines.len() }
 }
 
 /// Returns the instances that were terminated in this turn but are still reported as running, sorted by ID.
-pub(super) fn sent_away(turn: &Turn<'_, '_>) -> Vec<NodeId> {
+pub(super) fn just_terminated(turn: &Turn<'_, '_>) -> Vec<NodeId> {
     let away = |command: &Command| {
         if let Command::Retire(node) | Command::Terminate(node) = command { Some(*node) } else { None }
     };
@@ -75,26 +75,29 @@ fn is_same_minor(machine: &Instance, seen: &Reported<'_>) -> bool {
 
 /// Returns the index of the step after the last `Step::Transition`, provided that the node is uncordoned later (an
 /// in-place upgrade).
-fn after_transition(steps: &[Step]) -> Option<usize> {
+fn resume_step_index(steps: &[Step]) -> Option<usize> {
     let last = steps.iter().rposition(|step| matches!(step, Step::Transition(_)))?;
     steps[last..].contains(&Step::Uncordon).then_some(last + 1)
 }
 
 /// Returns by how many instances a group exceeds its size, counting replacements that are yet to be launched.
-pub(super) fn surplus(group: Group, seen: &Reported<'_>) -> usize {
+pub(super) fn surplus_count(group: Group, seen: &Reported<'_>) -> usize {
     let (pool, size) = match group {
         Group::Workers(pool) => (Some(pool), seen.spec.pools[pool].count),
         Group::Masters => (None, seen.spec.control_plane.replicas),
         Group::AllWorkers | Group::Everything => return 0,
     };
-    (group.machines(seen).count() + promised(pool, seen).count()).saturating_sub(size as usize)
+    (group.machines(seen).count() + awaiting_replacement(pool, seen).count()).saturating_sub(size as usize)
 }
 
 /// Returns the terminated instances of `pool` (`None` for the control plane) whose replacements have not been launched
 /// yet.
-pub(super) fn promised<'a>(pool: Option<PoolId>, seen: &'a Reported<'_>) -> impl Iterator<Item = NodeId> + 'a {
+pub(super) fn awaiting_replacement<'a>(
+    pool: Option<PoolId>,
+    seen: &'a Reported<'_>,
+) -> impl Iterator<Item = NodeId> + 'a {
     let later = move |node: NodeId, slot: u32| {
-        seen.census.in_slot(slot).any(|other| other > node && seen.instance(other).pool == pool)
+        seen.census.instances_in_slot(slot).any(|other| other > node && seen.instance(other).pool == pool)
     };
     let gone =
         seen.instances().filter(move |(_, machine)| !machine.running && !machine.detached && machine.pool == pool);
@@ -103,10 +106,10 @@ pub(super) fn promised<'a>(pool: Option<PoolId>, seen: &'a Reported<'_>) -> impl
 
 /// Returns the unused surge nodes of an interrupted run: for each group, the newest instances at the target version, up
 /// to the group's surplus.
-pub(super) fn left_over(turn: &Turn<'_, '_>) -> Vec<NodeId> {
+pub(super) fn leftover_surge_nodes(turn: &Turn<'_, '_>) -> Vec<NodeId> {
     let seen = turn.seen;
     let of_group = |group: Group| {
-        let surplus = surplus(group, seen);
+        let surplus = surplus_count(group, seen);
         let new = group.machines(seen).filter(|(_, machine)| machine.version == seen.target(machine.pool));
         let mut new: Vec<NodeId> = new.map(|(node, _)| node).collect();
         new.split_off(new.len().saturating_sub(surplus))

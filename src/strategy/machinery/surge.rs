@@ -1,13 +1,13 @@
 //! Surge nodes, which are launched before a group's first node is upgraded.
 
 use super::arrival::{Group, Machine, Place};
-use super::condition::{free_slot, launched};
+use super::condition::{free_slot, launched_count};
 use super::plan::SurgeBy;
 use crate::strategy::turn::Turn;
 use crate::world::messages::command::Command;
 
 /// Returns the number of surge nodes for a group of `size` nodes, of which `old` are to be replaced.
-pub(super) fn count(by: SurgeBy, size: usize, old: usize, zones: u32) -> usize {
+pub(super) fn node_count(by: SurgeBy, size: usize, old: usize, zones: u32) -> usize {
     match by {
         SurgeBy::Amount(amount) => amount.of(size),
         SurgeBy::UpTo(amount) => amount.of(size).min(old),
@@ -23,7 +23,7 @@ pub(super) fn launch(group: Group, count: usize, claimed: &mut Vec<u32>, turn: &
     for (_, zone) in (0..count).zip((0..zones).cycle()) {
         let slot = free_slot(group, zone, claimed, turn.seen);
         claimed.push(slot);
-        machines.push(Machine::Coming(Place::in_pool(pool, slot), launched(turn.seen)));
+        machines.push(Machine::Coming(Place::in_pool(pool, slot), launched_count(turn.seen)));
         turn.give(Command::Grow { pool, slot });
     }
     machines

@@ -6,17 +6,17 @@ use proptest::prelude::*;
 use crate::base::{Span, Time};
 use crate::config::{Diagnostics, Reader, Sources, parse, read};
 use crate::strategy::catalog::find;
-use crate::strategy::stage::{Stage, secs, spec};
+use crate::strategy::test_harness::{Harness, secs, spec};
 use crate::world::store::{ApiError, NodeReady};
 
 /// Sets up the named strategy with default settings on one control-plane node and two workers.
-fn stage(name: &str) -> Stage {
+fn harness(name: &str) -> Harness {
     let strategy = find(name).expect("it is listed");
-    Stage::new(spec(1, 2), (strategy.build)(&strategy.entry.defaults()))
+    Harness::new(spec(1, 2), (strategy.build)(&strategy.entry.defaults()))
 }
 
 /// Sets up the named strategy with the given TOML settings and node counts.
-fn stage_with(name: &str, settings: &str, masters: u32, workers: u32) -> Stage {
+fn harness_with(name: &str, settings: &str, masters: u32, workers: u32) -> Harness {
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let source = sources.add("settings.toml", settings);
     let table = parse(&sources, source, &problems);
@@ -25,11 +25,11 @@ fn stage_with(name: &str, settings: &str, masters: u32, workers: u32) -> Stage {
     let values = read(strategy.entry, &mut reader);
     reader.finish();
     assert!(problems.is_empty(), "{name}: {:?}", problems.sorted());
-    Stage::new(spec(masters, workers), (strategy.build)(&values))
+    Harness::new(spec(masters, workers), (strategy.build)(&values))
 }
 
 /// Returns the time of the first log line that starts with `begins`.
-fn first(stage: &Stage, begins: &str) -> Option<Time> {
+fn first_logged_at(stage: &Harness, begins: &str) -> Option<Time> {
     stage.log.iter().find(|(_, line)| line.starts_with(begins)).map(|(at, _)| *at)
 }
 
@@ -38,19 +38,20 @@ fn hours(hours: u64) -> Time {
 }
 
 #[test]
-fn a_surge_launches_first_and_the_old_machine_goes_only_when_the_new_one_is_ready() {
-    let mut stage = stage("gke-surge");
+fn a_surge_upgrade_removes_the_old_node_only_when_the_new_one_is_ready() {
+    let mut stage = harness("gke-surge");
     stage.run_until(hours(1));
-    let grown = stage.when("order grow workers by place 3").expect("a machine more");
-    let cordoned = stage.when("order cordon workers-1").or(stage.when("order cordon workers-2")).expect("an old one");
+    let grown = stage.logged_at("order grow workers by place 3").expect("a machine more");
+    let cordoned =
+        stage.logged_at("order cordon workers-1").or(stage.logged_at("order cordon workers-2")).expect("an old one");
     assert!(cordoned >= grown + Span::secs(40 + 60 + 10), "{}", stage.transcript());
     assert_eq!(stage.log.iter().filter(|(_, line)| line.starts_with("order retire")).count(), 2);
     assert_eq!(stage.ended.as_ref().map(|(_, result)| result.clone()), Some(Ok(())), "{}", stage.transcript());
 }
 
 #[test]
-fn a_static_pod_that_does_not_come_back_moves_the_manifests_of_its_master_back() {
-    let mut stage = stage("kubeadm");
+fn a_static_pod_that_stays_unready_restores_the_old_manifests() {
+    let mut stage = harness("kubeadm");
     // No upgraded static pod ever becomes Ready.
     stage.broken_image = true;
     stage.run_until(hours(1));
@@ -64,9 +65,9 @@ fn a_static_pod_that_does_not_come_back_moves_the_manifests_of_its_master_back()
 }
 
 #[test]
-fn a_new_machine_that_never_comes_stalls_gke_and_fails_eks_after_its_time_out() {
+fn a_node_that_never_joins_stalls_gke_and_fails_eks_at_its_timeout() {
     for (name, ends) in [("gke-surge", false), ("eks-managed", true)] {
-        let mut stage = stage(name);
+        let mut stage = harness(name);
         stage.run_until(secs(200));
         stage.broken_image = true;
         stage.run_until(hours(10));
@@ -78,10 +79,10 @@ fn a_new_machine_that_never_comes_stalls_gke_and_fails_eks_after_its_time_out() 
 }
 
 #[test]
-fn an_agent_with_the_lock_keeps_the_others_waiting_without_a_call() {
-    let mut stage = stage("kured");
-    stage.pod_on("workers-1");
-    stage.pod_on("workers-2");
+fn an_agent_holding_the_lock_blocks_the_others_without_waking_the_actor() {
+    let mut stage = harness("kured");
+    stage.add_pod_on("workers-1");
+    stage.add_pod_on("workers-2");
     stage.run_until(hours(3));
     let (calls, cordons) = (stage.calls, stage.log.iter().filter(|(_, line)| line.starts_with("order cordon")).count());
     assert!(cordons <= 2, "{}", stage.transcript());
@@ -90,7 +91,7 @@ fn an_agent_with_the_lock_keeps_the_others_waiting_without_a_call() {
 }
 
 #[test]
-fn a_window_lets_units_begin_on_each_day_while_it_is_open() {
+fn node_upgrades_start_only_within_the_daily_maintenance_window() {
     let opens = Span::mins(60);
     let window = super::Window { opens, lasts: Span::mins(5), every: Span::mins(24 * 60), finishes: false };
     let mut plan = super::Plan::of(
@@ -105,18 +106,18 @@ fn a_window_lets_units_begin_on_each_day_while_it_is_open() {
         )],
     );
     plan.window = Some(window);
-    let mut stage = Stage::new(spec(1, 2), Box::new(super::Run::new(plan)));
+    let mut stage = Harness::new(spec(1, 2), Box::new(super::Run::new(plan)));
     stage.run_until(hours(100));
-    assert_eq!(stage.when("order reboot workers-1"), Some(Time::ZERO + opens), "{}", stage.transcript());
-    assert_eq!(stage.when("order reboot workers-2"), Some(hours(25)), "{}", stage.transcript());
+    assert_eq!(stage.logged_at("order reboot workers-1"), Some(Time::ZERO + opens), "{}", stage.transcript());
+    assert_eq!(stage.logged_at("order reboot workers-2"), Some(hours(25)), "{}", stage.transcript());
 }
 
 #[test]
-fn a_forked_plan_goes_on_exactly_as_the_first_one() {
+fn a_cloned_plan_continues_exactly_like_the_original() {
     for name in ["cluster-api", "aks-rolling", "canary-pool", "openshift-mco"] {
-        let mut whole = stage(name);
+        let mut whole = harness(name);
         whole.run_until(hours(3));
-        let mut forked = stage(name);
+        let mut forked = harness(name);
         forked.run_until(secs(300));
         forked.actor = forked.actor.clone();
         forked.run_until(hours(3));
@@ -125,24 +126,24 @@ fn a_forked_plan_goes_on_exactly_as_the_first_one() {
 }
 
 #[test]
-fn a_closed_maintenance_window_launches_nothing_and_a_blue_green_upgrade_outlasts_its_end() {
+fn a_closed_window_launches_nothing_but_a_started_blue_green_upgrade_continues() {
     let window = "maintenance_window_start = \"2h\"\nmaintenance_window_duration = \"4m\"";
-    let mut surge = stage_with("gke-surge", window, 1, 2);
+    let mut surge = harness_with("gke-surge", window, 1, 2);
     surge.run_until(hours(80));
-    let orders = |stage: &Stage, what: &str| -> Vec<u64> {
+    let orders = |stage: &Harness, what: &str| -> Vec<u64> {
         let of = |(at, line): &(Time, String)| line.starts_with(what).then(|| at.since(Time::ZERO).as_nanos());
         stage.log.iter().filter_map(of).map(|nanos| nanos / (3600 * 1_000_000_000)).collect()
     };
     assert_eq!(orders(&surge, "order grow"), [2, 26], "a node a day: {}", surge.transcript());
-    let mut blue = stage_with("gke-blue-green", window, 1, 2);
+    let mut blue = harness_with("gke-blue-green", window, 1, 2);
     blue.run_until(hours(80));
     assert_eq!(orders(&blue, "order retire"), [3, 3], "one day, soak and all: {}", blue.transcript());
 }
 
 #[test]
-fn a_lock_that_expires_lets_the_next_node_reboot_though_the_first_did_not_come_back() {
+fn an_expired_lock_lets_the_next_node_reboot_while_the_first_is_still_down() {
     for (settings, reboots) in [("", 1), ("lock_ttl = \"30m\"", 3)] {
-        let mut stage = stage_with("kured", settings, 1, 2);
+        let mut stage = harness_with("kured", settings, 1, 2);
         stage.broken_image = true;
         stage.run_until(hours(30));
         let found = stage.log.iter().filter(|(_, line)| line.starts_with("order reboot")).count();
@@ -151,8 +152,8 @@ fn a_lock_that_expires_lets_the_next_node_reboot_though_the_first_did_not_come_b
 }
 
 #[test]
-fn agents_reboot_within_their_window_of_the_day() {
-    let mut stage = stage_with("kured", "start_time = \"22h\"\nend_time = \"2h\"", 1, 2);
+fn agents_reboot_nodes_only_within_the_daily_window() {
+    let mut stage = harness_with("kured", "start_time = \"22h\"\nend_time = \"2h\"", 1, 2);
     stage.run_until(hours(72));
     let at: Vec<u64> = stage
         .log
@@ -165,8 +166,8 @@ fn agents_reboot_within_their_window_of_the_day() {
 }
 
 #[test]
-fn the_quorum_guard_lets_one_master_go_at_a_time_whatever_max_unavailable_says() {
-    let mut stage = stage_with("openshift-mco", "max_unavailable = 3", 3, 3);
+fn quorum_guard_allows_one_control_plane_node_down_despite_max_unavailable() {
+    let mut stage = harness_with("openshift-mco", "max_unavailable = 3", 3, 3);
     stage.run_until(hours(5));
     assert_eq!(stage.ended.clone().map(|(_, result)| result), Some(Ok(())), "{}", stage.transcript());
     let reboots = |of: &str| -> Vec<Time> {
@@ -180,126 +181,129 @@ fn the_quorum_guard_lets_one_master_go_at_a_time_whatever_max_unavailable_says()
 }
 
 #[test]
-fn openshift_raises_an_alert_after_an_hour_of_draining_and_goes_on() {
-    let mut stage = stage("openshift-mco");
-    stage.pod_on("workers-1");
+fn openshift_alerts_after_an_hour_of_draining_and_keeps_trying() {
+    let mut stage = harness("openshift-mco");
+    stage.add_pod_on("workers-1");
     stage.run_until(hours(5));
-    let drains = stage.when("begin draining workers-1").expect("it drains");
+    let drains = stage.logged_at("begin draining workers-1").expect("it drains");
     assert_eq!(
-        stage.when("remark: alert: drain of node workers-1 has not finished yet"),
+        stage.logged_at("remark: alert: drain of node workers-1 has not finished yet"),
         Some(drains + Span::mins(60))
     );
     assert!(stage.ended.is_none());
 }
 
 #[test]
-fn a_budget_of_no_node_disrupts_none_and_a_scheduled_one_only_while_it_is_active() {
-    let mut never = stage_with("karpenter-drift", "budget = 0", 1, 2);
+fn a_zero_node_budget_blocks_disruption_and_a_scheduled_one_only_while_active() {
+    let mut never = harness_with("karpenter-drift", "budget = 0", 1, 2);
     never.run_until(hours(200));
-    assert_eq!(first(&never, "order cordon"), None, "{}", never.transcript());
-    let mut office = stage_with("karpenter-drift", "schedule = \"0s\"\nduration = \"8h\"", 1, 2);
+    assert_eq!(first_logged_at(&never, "order cordon"), None, "{}", never.transcript());
+    let mut office = harness_with("karpenter-drift", "schedule = \"0s\"\nduration = \"8h\"", 1, 2);
     office.run_until(hours(12));
-    assert!(first(&office, "order cordon").is_some_and(|at| at == hours(8)), "{}", office.transcript());
+    assert!(first_logged_at(&office, "order cordon").is_some_and(|at| at == hours(8)), "{}", office.transcript());
 }
 
 #[test]
-fn a_termination_grace_period_deletes_a_pod_its_own_grace_before_the_end() {
-    let mut stage = stage_with("karpenter-drift", "termination_grace_period = \"30m\"", 1, 1);
-    stage.pod_on("workers-1");
+fn a_pod_is_deleted_its_own_grace_period_before_the_node_termination_deadline() {
+    let mut stage = harness_with("karpenter-drift", "termination_grace_period = \"30m\"", 1, 1);
+    stage.add_pod_on("workers-1");
     stage.run_until(hours(3));
-    let drains = stage.when("begin draining workers-1").expect("it drains");
+    let drains = stage.logged_at("begin draining workers-1").expect("it drains");
     let grace = stage.spec.apps.iter().next().expect("web").grace;
-    assert_eq!(stage.when("order delete web-0"), Some(drains + Span::mins(30) - grace), "{}", stage.transcript());
+    assert_eq!(stage.logged_at("order delete web-0"), Some(drains + Span::mins(30) - grace), "{}", stage.transcript());
 }
 
 #[test]
-fn gardener_deletes_a_pod_after_its_refused_evictions_and_not_at_the_drains_time_out() {
-    let mut stage = stage_with("gardener-mcm", "max_evict_retries = 30", 1, 1);
-    stage.pod_on("workers-1");
+fn gardener_deletes_a_pod_after_its_eviction_retries_not_at_the_drain_timeout() {
+    let mut stage = harness_with("gardener-mcm", "max_evict_retries = 30", 1, 1);
+    stage.add_pod_on("workers-1");
     stage.run_until(hours(3));
-    let tried = stage.when("order evict web-0").expect("it is evicted first");
-    assert_eq!(stage.when("order delete web-0"), Some(tried + Span::mins(10)), "{}", stage.transcript());
+    let tried = stage.logged_at("order evict web-0").expect("it is evicted first");
+    assert_eq!(stage.logged_at("order delete web-0"), Some(tried + Span::mins(10)), "{}", stage.transcript());
 }
 
 #[test]
-fn cluster_api_does_not_wait_for_pods_of_a_node_that_is_not_heard_of() {
+fn cluster_api_does_not_wait_for_pods_on_an_unreachable_node() {
     for (ready, ends) in [(NodeReady::Unknown, true), (NodeReady::True, false)] {
-        let mut stage = stage("cluster-api");
-        stage.pod_on("workers-1");
-        stage.allow(1);
+        let mut stage = harness("cluster-api");
+        stage.add_pod_on("workers-1");
+        stage.allow_disruptions(1);
         // The kubelet is down, so the pod never terminates.
         stage.leave = Span::mins(60 * 1000);
-        stage.at(secs(400), move |stage| stage.ready(stage.named("workers-1"), ready));
+        stage.schedule(secs(400), move |stage| stage.set_node_ready(stage.node_named("workers-1"), ready));
         stage.run_until(hours(3));
-        assert_eq!(first(&stage, "order retire workers-1").is_some(), ends, "{}", stage.transcript());
+        assert_eq!(first_logged_at(&stage, "order retire workers-1").is_some(), ends, "{}", stage.transcript());
     }
 }
 
 #[test]
-fn an_operator_who_cancels_in_mid_drain_gets_the_old_nodes_back() {
+fn canceling_during_a_drain_restores_the_old_nodes() {
     for name in ["gke-blue-green", "aks-blue-green", "blue-green-manual"] {
-        let mut stage = stage_with(name, "cancel_after = \"3m\"", 1, 2);
-        stage.pod_on("workers-1");
-        stage.pod_on("workers-2");
+        let mut stage = harness_with(name, "cancel_after = \"3m\"", 1, 2);
+        stage.add_pod_on("workers-1");
+        stage.add_pod_on("workers-2");
         stage.run_until(hours(3));
         let (_, result) = stage.ended.clone().unwrap_or_else(|| panic!("{name}: {}", stage.transcript()));
         assert!(result.expect_err("it goes back").contains("rolled back"), "{name}");
-        let back = stage.when("order uncordon workers-1").expect("blue is uncordoned");
+        let back = stage.logged_at("order uncordon workers-1").expect("blue is uncordoned");
         assert!(stage.log.iter().all(|(at, line)| *at < back || !line.starts_with("order grow")), "{name}");
         for green in ["workers-3", "workers-4"] {
-            assert!(stage.when(&format!("order cordon {green}")) == Some(back), "{name}: {}", stage.transcript());
-            assert!(stage.when(&format!("order retire {green}")).is_some(), "{name}: {}", stage.transcript());
+            assert!(stage.logged_at(&format!("order cordon {green}")) == Some(back), "{name}: {}", stage.transcript());
+            assert!(stage.logged_at(&format!("order retire {green}")).is_some(), "{name}: {}", stage.transcript());
         }
     }
 }
 
 /// Source: kubespray roles/upgrade/pre-upgrade/tasks/main.yml, the `rescue` section of the "Node draining" block.
 #[test]
-fn kubespray_uncordons_a_node_whose_drain_has_failed_for_good_unless_told_not_to() {
+fn kubespray_uncordons_a_node_after_a_failed_drain_unless_disabled() {
     let uncordons = "upgrade_node_uncordon_after_drain_failure = false";
     let goes_on = "upgrade_node_fail_if_drain_fails = false";
     for (settings, uncordoned, ends) in [("", true, Err(())), (uncordons, false, Err(())), (goes_on, true, Ok(()))] {
-        let mut stage = stage_with("kubespray", settings, 1, 1);
-        stage.pod_on("workers-1");
+        let mut stage = harness_with("kubespray", settings, 1, 1);
+        stage.add_pod_on("workers-1");
         stage.run_until(hours(3));
-        let drained = stage.when("end   draining workers-1").expect("the drain ends");
+        let drained = stage.logged_at("end   draining workers-1").expect("the drain ends");
         let (at, result) = stage.ended.clone().expect("the playbook ends");
         assert_eq!(result.map_err(drop), ends, "{settings}: {}", stage.transcript());
-        let back = stage.when("order uncordon workers-1").filter(|back| *back <= drained);
+        let back = stage.logged_at("order uncordon workers-1").filter(|back| *back <= drained);
         assert_eq!(back.is_some(), uncordoned, "{settings}: {}", stage.transcript());
         assert!(drained <= at, "{settings}: {}", stage.transcript());
     }
 }
 
 #[test]
-fn an_eks_control_plane_that_is_not_healthy_in_time_goes_back_to_the_old_version() {
-    let mut stage = stage_with("eks-managed", "", 3, 2);
-    stage.at(secs(200), |stage| stage.broken_image = true);
-    stage.at(secs(1300), |stage| stage.broken_image = false);
+fn an_eks_control_plane_rolls_back_if_it_is_not_healthy_in_time() {
+    let mut stage = harness_with("eks-managed", "", 3, 2);
+    stage.schedule(secs(200), |stage| stage.broken_image = true);
+    stage.schedule(secs(1300), |stage| stage.broken_image = false);
     stage.run_until(hours(3));
     let (_, result) = stage.ended.clone().expect("the update ends");
     assert!(result.expect_err("it failed").contains("masters was rolled back"), "{}", stage.transcript());
-    assert_eq!(stage.times("template of masters: 1.14.10") + stage.times("order template of masters: 1.14.10"), 1);
+    assert_eq!(
+        stage.count_logged("template of masters: 1.14.10") + stage.count_logged("order template of masters: 1.14.10"),
+        1
+    );
     let masters = stage.instances.iter().filter(|machine| machine.running && machine.master.is_some());
     assert!(masters.clone().count() == 3 && masters.clone().all(|machine| machine.version.to_string() == "1.14.10"));
-    assert_eq!(first(&stage, "order grow workers"), None, "no node group is touched");
+    assert_eq!(first_logged_at(&stage, "order grow workers"), None, "no node group is touched");
 }
 
 #[test]
-fn a_blocked_drain_fails_a_job_at_its_deadline_and_the_node_keeps_its_place() {
-    let mut stage = stage_with("system-upgrade-controller", "agent_concurrency = 1", 1, 2);
-    stage.pod_on("workers-1");
-    stage.pod_on("workers-2");
+fn a_blocked_drain_fails_the_job_at_its_deadline_and_no_other_node_starts() {
+    let mut stage = harness_with("system-upgrade-controller", "agent_concurrency = 1", 1, 2);
+    stage.add_pod_on("workers-1");
+    stage.add_pod_on("workers-2");
     stage.run_until(hours(30));
     let cordons = stage.log.iter().filter(|(_, line)| line.starts_with("order cordon workers")).count();
     assert_eq!((cordons, stage.ended.is_none()), (1, true), "{}", stage.transcript());
     // The Job's deadline counts from the start of the plan, including its wait for the control-plane nodes.
-    let took = first(&stage, "remark: failed to drain").expect("the Job fails").since(secs(60));
+    let took = first_logged_at(&stage, "remark: failed to drain").expect("the Job fails").since(secs(60));
     assert!((Span::mins(15)..Span::mins(15) + Span::secs(6)).contains(&took), "{took}");
 }
 
 #[test]
-fn a_tool_that_dies_at_any_moment_and_is_started_again_finishes_with_as_many_machines() {
+fn a_tool_restarted_after_a_crash_at_any_time_ends_with_the_same_node_count() {
     let names = [
         "kops",
         "kubeadm",
@@ -319,15 +323,15 @@ fn a_tool_that_dies_at_any_moment_and_is_started_again_finishes_with_as_many_mac
     ];
     for name in names {
         for died in [90, 170, 300, 420, 500, 700, 900] {
-            let mut stage = stage_with(name, "", 3, 2);
+            let mut stage = harness_with(name, "", 3, 2);
             stage.run_until(secs(died));
             let finished = stage.ended.is_some();
             let strategy = find(name).expect("it is listed");
-            stage.run_anew((strategy.build)(&strategy.entry.defaults()), secs(died + 60));
+            stage.restart_tool((strategy.build)(&strategy.entry.defaults()), secs(died + 60));
             stage.run_until(hours(40));
-            let told = |stage: &Stage| format!("{name} at {died}: {}", stage.transcript());
+            let told = |stage: &Harness| format!("{name} at {died}: {}", stage.transcript());
             assert_eq!(stage.ended.clone().map(|(_, result)| result), Some(Ok(())), "{}", told(&stage));
-            stage.goes_on();
+            stage.run_remaining_events();
             let running = stage.instances.iter().filter(|machine| machine.running).count();
             assert_eq!(running, 5, "{}", told(&stage));
             let cordoned = stage
@@ -340,15 +344,15 @@ fn a_tool_that_dies_at_any_moment_and_is_started_again_finishes_with_as_many_mac
 }
 
 #[test]
-fn a_plan_that_a_pod_of_two_budgets_keeps_says_so_whatever_its_tool_does_then() {
+fn with_two_pdbs_on_a_pod_every_tool_ends_or_reports_why_it_waits() {
     for name in
         ["kubeadm", "cluster-api", "gke-surge", "eks-managed", "aks-rolling", "karpenter-drift", "openshift-mco"]
     {
         let strategy = find(name).expect("it is listed");
         let actor = (strategy.build)(&strategy.entry.defaults());
-        let mut stage = Stage::new(Stage::with_two_budgets(spec(1, 2)), actor);
+        let mut stage = Harness::new(Harness::with_two_pdbs(spec(1, 2)), actor);
         for worker in ["workers-1", "workers-2"] {
-            stage.pod_on(worker);
+            stage.add_pod_on(worker);
         }
         stage.run_until(hours(9));
         assert!(stage.ended.is_some() || !stage.orders.blocked.is_empty(), "{name}: {}", stage.transcript());
@@ -356,7 +360,7 @@ fn a_plan_that_a_pod_of_two_budgets_keeps_says_so_whatever_its_tool_does_then() 
 }
 
 #[test]
-fn last_nights_window_over_midnight_is_open_until_it_closes() {
+fn a_window_that_opened_before_midnight_stays_open_until_its_end() {
     let night = super::Window {
         opens: Span::secs(22 * 3600),
         lasts: Span::secs(6 * 3600),
@@ -374,38 +378,43 @@ fn last_nights_window_over_midnight_is_open_until_it_closes() {
 
 /// An external event during a test. The first field is its time in milliseconds.
 #[derive(Clone, Copy, Debug)]
-enum Happening {
+enum ExternalEvent {
     Allow(u64, u32),
     Silence(u64, u64),
     Unready(u64, u64),
 }
 
-fn happening() -> impl Strategy<Value = Happening> {
+fn any_event() -> impl Strategy<Value = ExternalEvent> {
     let moment = 55_000..900_000_u64;
     prop_oneof![
-        (moment.clone(), 0..3_u32).prop_map(|(at, allowed)| Happening::Allow(at, allowed)),
-        (moment.clone(), 1..20_000_u64).prop_map(|(at, lasting)| Happening::Silence(at, lasting)),
-        (moment, 1..90_000_u64).prop_map(|(at, lasting)| Happening::Unready(at, lasting)),
+        (moment.clone(), 0..3_u32).prop_map(|(at, allowed)| ExternalEvent::Allow(at, allowed)),
+        (moment.clone(), 1..20_000_u64).prop_map(|(at, lasting)| ExternalEvent::Silence(at, lasting)),
+        (moment, 1..90_000_u64).prop_map(|(at, lasting)| ExternalEvent::Unready(at, lasting)),
     ]
 }
 
-fn eventful(happenings: &[Happening], name: &str, eager: bool) -> String {
-    let mut stage = stage(name);
+fn transcript_with_events(happenings: &[ExternalEvent], name: &str, eager: bool) -> String {
+    let mut stage = harness(name);
     stage.eager = eager;
     for worker in ["workers-1", "workers-1", "workers-2"] {
-        stage.pod_on(worker);
+        stage.add_pod_on(worker);
     }
     let after = |millis| Time::ZERO + Span::millis(millis);
     for happening in happenings.iter().copied() {
         match happening {
-            Happening::Allow(at, allowed) => stage.at(after(at), move |stage| stage.allow(allowed)),
-            Happening::Silence(at, lasting) => {
-                stage.at(after(at), |stage| stage.set_api(Err(ApiError::Timeout)));
-                stage.at(after(at + lasting), |stage| stage.set_api(Ok(())));
+            ExternalEvent::Allow(at, allowed) => {
+                stage.schedule(after(at), move |stage| stage.allow_disruptions(allowed))
             }
-            Happening::Unready(at, lasting) => {
-                stage.at(after(at), |stage| stage.ready(stage.named("workers-2"), NodeReady::False));
-                stage.at(after(at + lasting), |stage| stage.ready(stage.named("workers-2"), NodeReady::True));
+            ExternalEvent::Silence(at, lasting) => {
+                stage.schedule(after(at), |stage| stage.set_api(Err(ApiError::Timeout)));
+                stage.schedule(after(at + lasting), |stage| stage.set_api(Ok(())));
+            }
+            ExternalEvent::Unready(at, lasting) => {
+                stage
+                    .schedule(after(at), |stage| stage.set_node_ready(stage.node_named("workers-2"), NodeReady::False));
+                stage.schedule(after(at + lasting), |stage| {
+                    stage.set_node_ready(stage.node_named("workers-2"), NodeReady::True)
+                });
             }
         }
     }
@@ -414,24 +423,33 @@ fn eventful(happenings: &[Happening], name: &str, eager: bool) -> String {
 }
 
 #[test]
-fn a_tool_looks_again_after_an_api_that_fell_silent_in_mid_drain() {
+fn a_tool_polls_again_after_an_api_outage_during_a_drain() {
     for (at, lasting, name) in [(320_771, 14_250, "gke-surge"), (295_021, 1_010, "canary-pool")] {
-        let silence = [Happening::Silence(at, lasting)];
-        assert_eq!(eventful(&silence, name, false), eventful(&silence, name, true), "{name}");
+        let silence = [ExternalEvent::Silence(at, lasting)];
+        assert_eq!(
+            transcript_with_events(&silence, name, false),
+            transcript_with_events(&silence, name, true),
+            "{name}"
+        );
     }
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(crate::base::cases(48)))]
+    #![proptest_config(ProptestConfig::with_cases(crate::base::proptest_cases(48)))]
 
     #[test]
-    fn looking_only_after_changes_finds_what_looking_at_every_tick_finds(
-        happenings in prop::collection::vec(happening(), 0..8),
+    fn polling_only_after_changes_matches_polling_at_every_tick(
+        happenings in prop::collection::vec(any_event(), 0..8),
         name in prop::sample::select(vec![
             "kubeadm", "cluster-api", "gke-surge", "eks-managed", "aks-rolling", "karpenter-drift", "talos-os",
             "openshift-mco", "gardener-mcm", "canary-pool",
         ]),
     ) {
-        prop_assert_eq!(eventful(&happenings, name, false), eventful(&happenings, name, true), "{}", name);
+        prop_assert_eq!(
+            transcript_with_events(&happenings, name, false),
+            transcript_with_events(&happenings, name, true),
+            "{}",
+            name
+        );
     }
 }

@@ -11,9 +11,9 @@ use crate::world::messages::disturbance::MasterProcess;
 use crate::world::messages::fact::StepPhase;
 
 /// Upper limit on counts in a plan, such as surge nodes per zone or consecutive successes.
-const MANY: u32 = 1_000_000;
+const MAX_COUNT: u32 = 1_000_000;
 /// Retry interval when `on_error` is "retry".
-const RETRY: Span = Span::secs(10);
+const RETRY_DELAY: Span = Span::secs(10);
 
 /// Builds a plan from the `[[strategy.stage]]` tables and the strategy's settings. `pools` lists the names of the
 /// scenario's node pools.
@@ -21,7 +21,8 @@ pub fn plan(values: &Values, stages: &Item<'_>, pools: &[&str]) -> Plan {
     if stages.is_given() && stages.items().is_empty() {
         stages.error(code::VALUE, "the upgrade plan needs at least one `[[strategy.stage]]`");
     }
-    let stages = stages.tables().into_iter().enumerate().map(|(index, reader)| stage(index, reader, pools)).collect();
+    let stages =
+        stages.tables().into_iter().enumerate().map(|(index, reader)| parse_stage(index, reader, pools)).collect();
     let window = unless_zero(values, "window_duration").map(|lasts| Window {
         opens: values.span("window_start"),
         lasts,
@@ -31,7 +32,7 @@ pub fn plan(values: &Values, stages: &Item<'_>, pools: &[&str]) -> Plan {
     Plan { start: values.span("start"), api_rate: CLIENT_GO_RATE, stages, window }
 }
 
-fn stage(index: usize, mut reader: Reader<'_>, pools: &[&str]) -> Stage {
+fn parse_stage(index: usize, mut reader: Reader<'_>, pools: &[&str]) -> Stage {
     let name = reader.optional("name").string().map_or_else(|| format!("stage {}", index + 1), str::to_owned);
     let rollout = reader.optional("rollout");
     if rollout.is_given() {
@@ -40,10 +41,10 @@ fn stage(index: usize, mut reader: Reader<'_>, pools: &[&str]) -> Stage {
         reader.finish();
         return Stage::rollout(&name, &app, deadline);
     }
-    let groups = groups(&reader.required("groups"), pools);
+    let groups = parse_groups(&reader.required("groups"), pools);
     let steps_item = reader.required("steps");
-    let steps = list(&steps_item, |item| step_of(item, &groups));
-    let mut stage = Stage { template: replaces(&steps), ..Stage::of(&name, groups, steps) };
+    let steps = parse_list(&steps_item, |item| parse_step_for(item, &groups));
+    let mut stage = Stage { template: needs_new_template(&steps), ..Stage::of(&name, groups, steps) };
     let orders = [
         ("list", Order::List),
         ("reverse", Order::Reverse),
@@ -62,28 +63,28 @@ fn stage(index: usize, mut reader: Reader<'_>, pools: &[&str]) -> Stage {
     stage.premark = reader.optional("premark").choice(&premarks).unwrap_or(Premark::None);
     stage.together = reader.optional("together").bool().unwrap_or(false);
     stage.delay = reader.optional("delay").span().unwrap_or(Span::ZERO);
-    stage.select = select(&mut reader);
-    stage.pace = pace(&mut reader);
+    stage.select = parse_select(&mut reader);
+    stage.pace = parse_pace(&mut reader);
     let before = reader.optional("before");
-    stage.before = before.table().map(|reader| gate(reader, &before));
+    stage.before = before.table().map(|reader| parse_health_check(reader, &before));
     let surge = reader.optional("surge");
     if surge.is_given() && !stage.groups.are_workers() {
-        surge.error(code::VALUE, PLACE_IN_ETCD);
+        surge.error(code::VALUE, WORKERS_ONLY_ERROR);
     }
-    stage.surge = surge_ahead(&surge);
+    stage.surge = parse_surge(&surge);
     let finish_item = reader.optional("finish");
-    stage.finish = list(&finish_item, finish);
+    stage.finish = parse_list(&finish_item, parse_finish);
     let errors = reader.optional("on_error");
     if let Some(reader) = errors.table() {
-        stage.on_error = on_error(reader);
+        stage.on_error = parse_on_error(reader);
     }
     let cancel = reader.optional("cancel_after");
     stage.rollback.after = cancel.span().filter(|after| !after.is_zero());
-    if let Some(how) = drain(&reader.optional("rollback_drain")) {
+    if let Some(how) = parse_drain(&reader.optional("rollback_drain")) {
         stage.rollback.drain = how;
     }
     for (item, needs) in [
-        (&finish_item, stage.finish.iter().any(needs_extras)),
+        (&finish_item, stage.finish.iter().any(needs_surge_nodes)),
         (&errors, stage.groups.are_workers() && stage.on_error.rolls_back()),
         (&cancel, stage.rollback.after.is_some()),
     ] {
@@ -99,12 +100,12 @@ fn stage(index: usize, mut reader: Reader<'_>, pools: &[&str]) -> Stage {
 }
 
 /// Error message for a step or setting that applies only to workers.
-const PLACE_IN_ETCD: &str = "only worker node groups can be surged, shrunk or reimaged: to replace a control-plane \
-                             node, use the `terminate` step, preceded by `remove-member` to also remove its etcd \
-                             member";
+const WORKERS_ONLY_ERROR: &str = "only worker node groups can be surged, shrunk or reimaged: to replace a \
+                             control-plane node, use the `terminate` step, preceded by `remove-member` to also remove \
+                             its etcd member";
 
 /// Whether a finishing step requires surge nodes.
-fn needs_extras(finish: &Finish) -> bool {
+fn needs_surge_nodes(finish: &Finish) -> bool {
     match finish {
         Finish::RemoveExtras(_) | Finish::ShrinkGroup(_) | Finish::RetireOld => true,
         Finish::Soak { rollback_after, .. } => rollback_after.is_some(),
@@ -113,13 +114,13 @@ fn needs_extras(finish: &Finish) -> bool {
 }
 
 /// Parses a stage's `surge`: a count, a percentage, or `{ per_zone = 2, least = 1 }`.
-fn surge_ahead(item: &Item<'_>) -> Option<Surge> {
+fn parse_surge(item: &Item<'_>) -> Option<Surge> {
     if !item.is_table() {
         let until = Gate::of(vec![Condition::ExtrasReady], WATCHES).provisions();
         return item.int_or_percent().map(|by| Surge { by: SurgeBy::Amount(Amount::up(by)), until });
     }
     let mut reader = item.table()?;
-    let each = reader.required("per_zone").u32(0..=MANY);
+    let each = reader.required("per_zone").u32(0..=MAX_COUNT);
     let least = reader.optional("least").int_or_percent().unwrap_or(IntOrPercent::Int(0));
     reader.finish();
     let until = Gate::of(vec![Condition::ExtrasInEachZone], WATCHES).provisions();
@@ -127,11 +128,11 @@ fn surge_ahead(item: &Item<'_>) -> Option<Surge> {
 }
 
 /// Parses a step and reports an error if it does not apply to the nodes of `groups`.
-fn step_of(item: &Item<'_>, groups: &Groups) -> Option<Step> {
-    let step = step(item)?;
+fn parse_step_for(item: &Item<'_>, groups: &Groups) -> Option<Step> {
+    let step = parse_step(item)?;
     let wrong = match &step {
         Step::Surge { .. } | Step::Transition(Transition::Replace | Transition::Retire | Transition::Reimage) => {
-            (!groups.are_workers()).then_some(PLACE_IN_ETCD)
+            (!groups.are_workers()).then_some(WORKERS_ONLY_ERROR)
         }
         Step::Swap(_) | Step::MoveLeader | Step::QuorumGuard | Step::RemoveMember => groups.are_workers().then_some(
             "this upgrade step applies only to control-plane nodes: workers have no control-plane static pods or \
@@ -145,7 +146,7 @@ fn step_of(item: &Item<'_>, groups: &Groups) -> Option<Step> {
 
 /// Whether the group's instance template must be updated first: the steps create nodes from it, or change no node at
 /// all.
-fn replaces(steps: &[Step]) -> bool {
+fn needs_new_template(steps: &[Step]) -> bool {
     let new_machine =
         |how: &Transition| matches!(how, Transition::Terminate | Transition::Replace | Transition::Reimage);
     steps
@@ -154,14 +155,14 @@ fn replaces(steps: &[Step]) -> bool {
         || !steps.iter().any(|step| matches!(step, Step::Transition(_) | Step::Swap(_)))
 }
 
-fn list<T>(item: &Item<'_>, read: impl Fn(&Item<'_>) -> Option<T>) -> Vec<T> {
+fn parse_list<T>(item: &Item<'_>, read: impl Fn(&Item<'_>) -> Option<T>) -> Vec<T> {
     item.items().iter().filter_map(read).collect()
 }
 
-fn groups(item: &Item<'_>, pools: &[&str]) -> Groups {
+fn parse_groups(item: &Item<'_>, pools: &[&str]) -> Groups {
     if item.is_given() && !item.is_string() {
         let known: Vec<(&str, String)> = pools.iter().map(|name| (*name, (*name).to_owned())).collect();
-        return Groups::Named(list(item, |name| name.choice(&known)));
+        return Groups::Named(parse_list(item, |name| name.choice(&known)));
     }
     let known = [
         ("masters", Groups::Masters),
@@ -173,7 +174,7 @@ fn groups(item: &Item<'_>, pools: &[&str]) -> Groups {
     item.choice(&known).unwrap_or(Groups::Workers)
 }
 
-fn select(reader: &mut Reader<'_>) -> Select {
+fn parse_select(reader: &mut Reader<'_>) -> Select {
     let first = reader.optional("first").int_or_percent().map(|first| Select::First(Amount::up(first)));
     let item = reader.optional("select");
     let chosen = item.choice(&[("outdated", Select::Outdated), ("all", Select::All)]);
@@ -185,7 +186,7 @@ fn select(reader: &mut Reader<'_>) -> Select {
     first.or(chosen).unwrap_or(Select::Outdated)
 }
 
-fn pace(reader: &mut Reader<'_>) -> Pace {
+fn parse_pace(reader: &mut Reader<'_>) -> Pace {
     let brake = reader.optional("brake").bool().unwrap_or(false);
     let window = reader.optional("at_once").int_or_percent();
     let batch = reader.optional("batch").int_or_percent();
@@ -214,7 +215,7 @@ fn pace(reader: &mut Reader<'_>) -> Pace {
 }
 
 /// Parses a step: either a name, or a table with a key that names the step.
-fn step(item: &Item<'_>) -> Option<Step> {
+fn parse_step(item: &Item<'_>) -> Option<Step> {
     if item.is_string() {
         let transition = |how| Step::Transition(how);
         let named = [
@@ -243,22 +244,22 @@ fn step(item: &Item<'_>) -> Option<Step> {
     }
     let mut reader = item.table()?;
     let read = match reader.one_of(&["drain", "wait", "swap", "surge", "gate"]) {
-        Some(("drain", how)) => drain(&how).map(Step::Drain),
+        Some(("drain", how)) => parse_drain(&how).map(Step::Drain),
         Some(("wait", span)) => span.span().map(|span| Step::Wait(StepPhase::Soak, span)),
-        Some(("swap", processes)) => Some(Step::Swap(swap(&processes, &mut reader))),
+        Some(("swap", processes)) => Some(Step::Swap(parse_static_pod_swap(&processes, &mut reader))),
         Some(("surge", most)) => most.int_or_percent().map(|most| {
             let until = Gate::of(vec![Condition::NodeReady], WATCHES).provisions();
             let deadline = reader.optional("deadline").span().unwrap_or(Span::ZERO);
             Step::Surge { most: Amount::up(most), until: until.within(deadline) }
         }),
-        Some((_, _)) => return Some(Step::Gate(gate(reader, item))),
+        Some((_, _)) => return Some(Step::Gate(parse_health_check(reader, item))),
         None => None,
     };
     reader.finish();
     read
 }
 
-fn drain(item: &Item<'_>) -> Option<Drain> {
+fn parse_drain(item: &Item<'_>) -> Option<Drain> {
     let mut reader = item.table()?;
     let mut how = DrainSettings::new();
     how.timeout = reader.optional("timeout").span().filter(|timeout| !timeout.is_zero());
@@ -289,10 +290,10 @@ fn drain(item: &Item<'_>) -> Option<Drain> {
     Some(Drain { how, on_deadline })
 }
 
-fn swap(processes: &Item<'_>, reader: &mut Reader<'_>) -> Swap {
+fn parse_static_pod_swap(processes: &Item<'_>, reader: &mut Reader<'_>) -> Swap {
     let known = MasterProcess::ALL.map(|process| (process.name(), process));
     Swap {
-        processes: list(processes, |name| name.choice(&known)),
+        processes: parse_list(processes, |name| name.choice(&known)),
         together: reader.optional("together").bool().unwrap_or(false),
         one_process: false,
         every: WATCHES,
@@ -302,9 +303,9 @@ fn swap(processes: &Item<'_>, reader: &mut Reader<'_>) -> Swap {
 }
 
 /// Parses a health check table: `gate = ["node-ready"]` and its polling settings.
-fn gate(mut reader: Reader<'_>, item: &Item<'_>) -> Gate {
+fn parse_health_check(mut reader: Reader<'_>, item: &Item<'_>) -> Gate {
     let known = Condition::ALL.map(|condition| (condition.name(), condition));
-    let conditions = list(&reader.required("gate"), |name| name.choice(&known));
+    let conditions = parse_list(&reader.required("gate"), |name| name.choice(&known));
     if conditions.is_empty() {
         item.error(code::VALUE, "`gate` needs at least one health check, such as \"node-ready\"");
     }
@@ -312,7 +313,7 @@ fn gate(mut reader: Reader<'_>, item: &Item<'_>) -> Gate {
     let gate = Gate {
         conditions,
         every: reader.optional("every").span_within(period).unwrap_or(SCRIPT_LOOKS),
-        times: reader.optional("times").u32(1..=MANY).unwrap_or(1),
+        times: reader.optional("times").u32(1..=MAX_COUNT).unwrap_or(1),
         again: reader.optional("again").span().unwrap_or(SCRIPT_LOOKS),
         deadline: reader.optional("deadline").span().filter(|deadline| !deadline.is_zero()),
         class: Class::Gate,
@@ -321,7 +322,7 @@ fn gate(mut reader: Reader<'_>, item: &Item<'_>) -> Gate {
     gate
 }
 
-fn finish(item: &Item<'_>) -> Option<Finish> {
+fn parse_finish(item: &Item<'_>) -> Option<Finish> {
     if item.is_string() {
         let leaves = vec![Step::Cordon, Step::Drain(evicts()), Step::Transition(Transition::Retire)];
         return item.choice(&[("remove-extras", Finish::RemoveExtras(leaves)), ("retire-old", Finish::RetireOld)]);
@@ -334,7 +335,7 @@ fn finish(item: &Item<'_>) -> Option<Finish> {
             reader.finish();
             span.map(|span| Finish::Soak { span, rollback_after })
         }
-        Some((_, _)) => Some(Finish::Gate(gate(reader, item))),
+        Some((_, _)) => Some(Finish::Gate(parse_health_check(reader, item))),
         None => {
             reader.finish();
             None
@@ -342,12 +343,12 @@ fn finish(item: &Item<'_>) -> Option<Finish> {
     }
 }
 
-fn on_error(mut reader: Reader<'_>) -> OnError {
+fn parse_on_error(mut reader: Reader<'_>) -> OnError {
     let actions = [
         ("stop-run", Action::StopRun),
         ("stop-group", Action::StopGroup),
         ("quarantine", Action::Quarantine(Amount::count(u32::MAX))),
-        ("retry", Action::Retry(RETRY)),
+        ("retry", Action::Retry(RETRY_DELAY)),
         ("put-back", Action::PutBack),
         ("hold", Action::Hold),
         ("ignore", Action::Ignore),
@@ -355,7 +356,7 @@ fn on_error(mut reader: Reader<'_>) -> OnError {
     ];
     let mut read = |class| {
         let item = reader.optional(class);
-        let action = if item.is_table() { amount(&item) } else { item.choice(&actions) };
+        let action = if item.is_table() { parse_error_action(&item) } else { item.choice(&actions) };
         action.unwrap_or(Action::StopRun)
     };
     let on_error = OnError {
@@ -371,7 +372,7 @@ fn on_error(mut reader: Reader<'_>) -> OnError {
 }
 
 /// Parses an error action with a parameter: `{ quarantine = 2 }` or `{ retry = "30s" }`.
-fn amount(item: &Item<'_>) -> Option<Action> {
+fn parse_error_action(item: &Item<'_>) -> Option<Action> {
     let mut reader = item.table()?;
     let action = match reader.one_of(&["quarantine", "retry"]) {
         Some(("quarantine", most)) => most.int_or_percent().map(|most| Action::Quarantine(Amount::up(most))),

@@ -4,7 +4,7 @@ use crate::base::Version;
 
 /// Pairs of a Kubernetes 1.x minor version and the etcd version used from that release on. Sources: kubernetes
 /// cmd/kubeadm/app/constants/constants.go; kOps uses the same versions for 1.14 and 1.15.
-const BY_MINOR: [(u16, (u16, u16, u16)); 18] = [
+const ETCD_BY_KUBERNETES_MINOR: [(u16, (u16, u16, u16)); 18] = [
     (13, (3, 2, 24)),
     (14, (3, 3, 10)),
     (16, (3, 3, 17)),
@@ -27,8 +27,8 @@ const BY_MINOR: [(u16, (u16, u16, u16)); 18] = [
 
 /// Returns the default etcd version for a Kubernetes version.
 pub fn of_kubernetes(version: Version) -> Version {
-    let known = BY_MINOR.iter().rev().find(|(minor, _)| version.at_least(1, *minor));
-    let (major, minor, patch) = known.map_or(BY_MINOR[0].1, |(_, etcd)| *etcd);
+    let known = ETCD_BY_KUBERNETES_MINOR.iter().rev().find(|(minor, _)| version.at_least(1, *minor));
+    let (major, minor, patch) = known.map_or(ETCD_BY_KUBERNETES_MINOR[0].1, |(_, etcd)| *etcd);
     Version::new(major, minor, patch)
 }
 
@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fixes_count_from_the_patch_that_has_them() {
+    fn etcd_fixes_apply_from_the_patch_release_that_contains_them() {
         let each = |versions: [(u16, u16, u16); 4], holds: fn(Version) -> bool| {
             versions.map(|(major, minor, patch)| holds(Version::new(major, minor, patch)))
         };

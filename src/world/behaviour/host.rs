@@ -12,31 +12,31 @@ pub struct Need {
     pub help: &'static str,
 }
 
-const fn need(minor: u16, what: &'static str, help: &'static str) -> Need {
+const fn requirement(minor: u16, what: &'static str, help: &'static str) -> Need {
     Need { minor, what, help }
 }
 
 /// The known host requirements, sorted by minor version. Sources: the releases' changelogs;
 /// `pkg/kubelet/apis/config/v1beta1/defaults.go` (failCgroupV1), `cmd/kubelet/app/options`.
 pub static OF_HOSTS: [Need; 4] = [
-    need(
+    requirement(
         24,
         "the kubelet no longer supports Docker Engine (dockershim) and fails to start with dockershim flags such as \
          --network-plugin",
         "switch nodes to containerd, CRI-O or cri-dockerd, and remove the dockershim flags from the kubelet",
     ),
-    need(
+    requirement(
         27,
         "the kubelet fails to start if the --container-runtime flag is set",
         "remove --container-runtime from the kubelet's systemd unit and from kubeadm-flags.env",
     ),
-    need(
+    requirement(
         35,
         "the kubelet fails to start on nodes with cgroup v1, or if the --pod-infra-container-image flag is set",
         "move nodes to cgroup v2 (`stat -fc %T /sys/fs/cgroup` prints cgroup2fs) or set failCgroupV1: false, and \
          remove --pod-infra-container-image from kubeadm-flags.env",
     ),
-    need(36, "containerd 1.x is no longer supported", "upgrade nodes to containerd 2.0 or later"),
+    requirement(36, "containerd 1.x is no longer supported", "upgrade nodes to containerd 2.0 or later"),
 ];
 
 #[cfg(test)]
@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn needs_come_in_the_order_of_the_minors() {
+    fn host_requirements_are_sorted_by_minor_version() {
         assert!(OF_HOSTS.is_sorted_by_key(|need| need.minor));
     }
 }

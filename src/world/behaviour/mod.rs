@@ -208,13 +208,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_node_grace_grew_in_1_32() {
+    fn the_node_monitor_grace_period_is_longer_from_1_32() {
         assert_eq!(Behaviour::of(Version::new(1, 31, 9)).node_monitor_grace, Span::secs(40));
         assert_eq!(Behaviour::of(Version::new(1, 32, 0)).node_monitor_grace, Span::secs(50));
     }
 
     #[test]
-    fn pre_vote_came_with_etcd_3_5() {
+    fn pre_vote_is_enabled_by_default_from_etcd_3_5() {
         assert!(!etcd_pre_vote(Version::new(3, 4, 23)));
         assert!(etcd_pre_vote(Version::new(3, 5, 0)));
     }

@@ -15,45 +15,53 @@ pub struct RemovedApi {
     pub instead: &'static str,
 }
 
-const fn gone(name: &'static str, minor: u16, instead: &'static str) -> RemovedApi {
+const fn removed_in(name: &'static str, minor: u16, instead: &'static str) -> RemovedApi {
     RemovedApi { name, minor, instead }
 }
 
 /// Removed APIs that real controllers, ingresses and webhooks have used, oldest first.
 pub static REMOVED_APIS: [RemovedApi; 33] = [
-    gone("extensions/v1beta1/Deployment", 16, "apps/v1"),
-    gone("extensions/v1beta1/DaemonSet", 16, "apps/v1"),
-    gone("extensions/v1beta1/ReplicaSet", 16, "apps/v1"),
-    gone("extensions/v1beta1/NetworkPolicy", 16, "networking.k8s.io/v1"),
-    gone("extensions/v1beta1/PodSecurityPolicy", 16, "policy/v1beta1"),
-    gone("apps/v1beta1/Deployment", 16, "apps/v1"),
-    gone("apps/v1beta2/Deployment", 16, "apps/v1"),
-    gone("apps/v1beta2/StatefulSet", 16, "apps/v1"),
-    gone("extensions/v1beta1/Ingress", 22, "networking.k8s.io/v1"),
-    gone("networking.k8s.io/v1beta1/Ingress", 22, "networking.k8s.io/v1"),
-    gone("apiextensions.k8s.io/v1beta1/CustomResourceDefinition", 22, "apiextensions.k8s.io/v1"),
-    gone("admissionregistration.k8s.io/v1beta1/ValidatingWebhookConfiguration", 22, "admissionregistration.k8s.io/v1"),
-    gone("admissionregistration.k8s.io/v1beta1/MutatingWebhookConfiguration", 22, "admissionregistration.k8s.io/v1"),
-    gone("rbac.authorization.k8s.io/v1beta1/ClusterRole", 22, "rbac.authorization.k8s.io/v1"),
-    gone("coordination.k8s.io/v1beta1/Lease", 22, "coordination.k8s.io/v1"),
-    gone("certificates.k8s.io/v1beta1/CertificateSigningRequest", 22, "certificates.k8s.io/v1"),
-    gone("apiregistration.k8s.io/v1beta1/APIService", 22, "apiregistration.k8s.io/v1"),
-    gone("scheduling.k8s.io/v1beta1/PriorityClass", 22, "scheduling.k8s.io/v1"),
-    gone("storage.k8s.io/v1beta1/StorageClass", 22, "storage.k8s.io/v1"),
-    gone("storage.k8s.io/v1beta1/CSIDriver", 22, "storage.k8s.io/v1"),
-    gone("storage.k8s.io/v1beta1/VolumeAttachment", 22, "storage.k8s.io/v1"),
-    gone("batch/v1beta1/CronJob", 25, "batch/v1"),
-    gone("discovery.k8s.io/v1beta1/EndpointSlice", 25, "discovery.k8s.io/v1"),
-    gone("events.k8s.io/v1beta1/Event", 25, "events.k8s.io/v1"),
-    gone("autoscaling/v2beta1/HorizontalPodAutoscaler", 25, "autoscaling/v2"),
-    gone("policy/v1beta1/PodDisruptionBudget", 25, "policy/v1"),
-    gone("policy/v1beta1/PodSecurityPolicy", 25, "Pod Security Admission"),
-    gone("node.k8s.io/v1beta1/RuntimeClass", 25, "node.k8s.io/v1"),
-    gone("flowcontrol.apiserver.k8s.io/v1beta1/FlowSchema", 26, "flowcontrol.apiserver.k8s.io/v1"),
-    gone("autoscaling/v2beta2/HorizontalPodAutoscaler", 26, "autoscaling/v2"),
-    gone("storage.k8s.io/v1beta1/CSIStorageCapacity", 27, "storage.k8s.io/v1"),
-    gone("flowcontrol.apiserver.k8s.io/v1beta2/FlowSchema", 29, "flowcontrol.apiserver.k8s.io/v1"),
-    gone("flowcontrol.apiserver.k8s.io/v1beta3/FlowSchema", 32, "flowcontrol.apiserver.k8s.io/v1"),
+    removed_in("extensions/v1beta1/Deployment", 16, "apps/v1"),
+    removed_in("extensions/v1beta1/DaemonSet", 16, "apps/v1"),
+    removed_in("extensions/v1beta1/ReplicaSet", 16, "apps/v1"),
+    removed_in("extensions/v1beta1/NetworkPolicy", 16, "networking.k8s.io/v1"),
+    removed_in("extensions/v1beta1/PodSecurityPolicy", 16, "policy/v1beta1"),
+    removed_in("apps/v1beta1/Deployment", 16, "apps/v1"),
+    removed_in("apps/v1beta2/Deployment", 16, "apps/v1"),
+    removed_in("apps/v1beta2/StatefulSet", 16, "apps/v1"),
+    removed_in("extensions/v1beta1/Ingress", 22, "networking.k8s.io/v1"),
+    removed_in("networking.k8s.io/v1beta1/Ingress", 22, "networking.k8s.io/v1"),
+    removed_in("apiextensions.k8s.io/v1beta1/CustomResourceDefinition", 22, "apiextensions.k8s.io/v1"),
+    removed_in(
+        "admissionregistration.k8s.io/v1beta1/ValidatingWebhookConfiguration",
+        22,
+        "admissionregistration.k8s.io/v1",
+    ),
+    removed_in(
+        "admissionregistration.k8s.io/v1beta1/MutatingWebhookConfiguration",
+        22,
+        "admissionregistration.k8s.io/v1",
+    ),
+    removed_in("rbac.authorization.k8s.io/v1beta1/ClusterRole", 22, "rbac.authorization.k8s.io/v1"),
+    removed_in("coordination.k8s.io/v1beta1/Lease", 22, "coordination.k8s.io/v1"),
+    removed_in("certificates.k8s.io/v1beta1/CertificateSigningRequest", 22, "certificates.k8s.io/v1"),
+    removed_in("apiregistration.k8s.io/v1beta1/APIService", 22, "apiregistration.k8s.io/v1"),
+    removed_in("scheduling.k8s.io/v1beta1/PriorityClass", 22, "scheduling.k8s.io/v1"),
+    removed_in("storage.k8s.io/v1beta1/StorageClass", 22, "storage.k8s.io/v1"),
+    removed_in("storage.k8s.io/v1beta1/CSIDriver", 22, "storage.k8s.io/v1"),
+    removed_in("storage.k8s.io/v1beta1/VolumeAttachment", 22, "storage.k8s.io/v1"),
+    removed_in("batch/v1beta1/CronJob", 25, "batch/v1"),
+    removed_in("discovery.k8s.io/v1beta1/EndpointSlice", 25, "discovery.k8s.io/v1"),
+    removed_in("events.k8s.io/v1beta1/Event", 25, "events.k8s.io/v1"),
+    removed_in("autoscaling/v2beta1/HorizontalPodAutoscaler", 25, "autoscaling/v2"),
+    removed_in("policy/v1beta1/PodDisruptionBudget", 25, "policy/v1"),
+    removed_in("policy/v1beta1/PodSecurityPolicy", 25, "Pod Security Admission"),
+    removed_in("node.k8s.io/v1beta1/RuntimeClass", 25, "node.k8s.io/v1"),
+    removed_in("flowcontrol.apiserver.k8s.io/v1beta1/FlowSchema", 26, "flowcontrol.apiserver.k8s.io/v1"),
+    removed_in("autoscaling/v2beta2/HorizontalPodAutoscaler", 26, "autoscaling/v2"),
+    removed_in("storage.k8s.io/v1beta1/CSIStorageCapacity", 27, "storage.k8s.io/v1"),
+    removed_in("flowcontrol.apiserver.k8s.io/v1beta2/FlowSchema", 29, "flowcontrol.apiserver.k8s.io/v1"),
+    removed_in("flowcontrol.apiserver.k8s.io/v1beta3/FlowSchema", 32, "flowcontrol.apiserver.k8s.io/v1"),
 ];
 
 /// Looks up a removed API by its `group/version/kind` name.
@@ -66,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_api_that_is_gone_is_found_by_its_name() {
+    fn a_removed_api_is_found_by_name() {
         assert_eq!(removed_api("policy/v1beta1/PodDisruptionBudget").map(|api| api.minor), Some(25));
         assert_eq!(removed_api("extensions/v1beta1/Deployment").map(|api| api.minor), Some(16));
         assert_eq!(removed_api("apps/v1/Deployment"), None);

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use crate::base::{Name, Shared, Time, Version};
+use crate::base::{CopyOnWrite, Name, Time, Version};
 use crate::engine::Draws;
-use crate::world::cluster::members::MemberOrders;
+use crate::world::cluster::etcd_members::PendingMemberChanges;
 use crate::world::cluster::restore::Backups;
-use crate::world::cluster::{Master, World, ctx};
+use crate::world::cluster::{ControlPlaneReplica, World, ctx};
 use crate::world::components::api::{Api, Route};
 use crate::world::components::balancer::Balancers;
 use crate::world::components::cloud::Cloud;
@@ -24,7 +24,7 @@ use crate::world::messages::effects::{Ctx, Effects};
 use crate::world::messages::fact::Fact;
 use crate::world::messages::reported::{Changes, Instance};
 use crate::world::purpose::Purpose;
-use crate::world::spec::{AppSpec, Layout, Place, ServiceKind, Spec};
+use crate::world::spec::{AppSpec, ClusterLayout, Place, ServiceKind, Spec};
 use crate::world::store::{Change, Component, NodeObject, NodeReady, Phase, Revision, Store};
 use crate::world::tables::network::Network;
 use crate::world::tables::pulse::{LEASE_RENEW, Pulses};
@@ -50,15 +50,16 @@ pub struct NeverHealthy {
 }
 
 /// The reason of a [`NeverHealthy`] whose pods need the same volume on different nodes.
-pub(super) const SHARED_VOLUME: &str = "the pods share one ReadWriteOnce volume, which is attached to another node";
+pub(super) const SHARED_VOLUME_REASON: &str =
+    "the pods share one ReadWriteOnce volume, which is attached to another node";
 
 impl NeverHealthy {
     /// Suggests a fix for a message that contains this error. Takes text because a failed proof keeps only the message.
     pub fn fix_for(message: &str) -> &'static str {
-        if message.contains(Filter::Spread.rejected_nodes()) {
+        if message.contains(Filter::Spread.describe_rejected_nodes()) {
             "tainted control-plane nodes count as topology domains too: raise `max_skew`, or set \
              `node_taints_policy = \"Honor\"` (nodeTaintsPolicy in topologySpreadConstraints)"
-        } else if message.contains(SHARED_VOLUME) {
+        } else if message.contains(SHARED_VOLUME_REASON) {
             "run one replica, or use a StatefulSet so that each pod has its own volume"
         } else {
             "add node capacity, or lower the pods' resource requests"
@@ -72,26 +73,26 @@ impl World {
     /// # Errors
     /// Fails if a pod cannot be scheduled, because a cluster that starts unhealthy proves nothing about the upgrade.
     pub fn begin(spec: Arc<Spec>, seed: u64) -> Result<World, NeverHealthy> {
-        World::begin_with(spec, Arc::default(), seed)
+        World::with_layout(spec, Arc::default(), seed)
     }
 
     /// A cluster at time zero, in the state that `layout` describes.
-    pub(crate) fn begin_with(spec: Arc<Spec>, layout: Arc<Layout>, seed: u64) -> Result<World, NeverHealthy> {
-        let mut world = World::bare(spec, layout, seed);
-        world.add_masters();
-        world.add_pools();
+    pub(crate) fn with_layout(spec: Arc<Spec>, layout: Arc<ClusterLayout>, seed: u64) -> Result<World, NeverHealthy> {
+        let mut world = World::without_nodes(spec, layout, seed);
+        world.add_control_plane_nodes();
+        world.add_node_pools();
         world.register_nodes();
-        world.place_pods()?;
-        world.fill_budgets();
-        world.elect();
-        world.add_routers();
-        world.connect();
+        world.place_initial_pods()?;
+        world.init_pdb_statuses();
+        world.elect_initial_leaders();
+        world.add_ingress_controllers();
+        world.connect_clients();
         world.start_components();
         Ok(world)
     }
 
     /// Creates the shared tables and components, without nodes or pods.
-    fn bare(spec: Arc<Spec>, layout: Arc<Layout>, seed: u64) -> World {
+    fn without_nodes(spec: Arc<Spec>, layout: Arc<ClusterLayout>, seed: u64) -> World {
         let draws = Draws::new(seed, Purpose::COUNT);
         let store = Store::with_layout(&spec, layout);
         let (watches, net, serving) = (Watches::default(), Network::default(), ServingTable::default());
@@ -126,9 +127,9 @@ impl World {
             kubelets: Kubelets::new(),
             proxies: Proxies::default(),
             routers: Routers::default(),
-            masters: Shared::default(),
-            kubelet_clients: Shared::default(),
-            client_kinds: Shared::default(),
+            masters: CopyOnWrite::default(),
+            kubelet_clients: CopyOnWrite::default(),
+            client_kinds: CopyOnWrite::default(),
             flattered: false,
             changes: Changes::default(),
             machines_changed: 0,
@@ -149,7 +150,7 @@ impl World {
             cloud,
             static_pods,
             joins: Joins::default(),
-            member_orders: MemberOrders::default(),
+            member_orders: PendingMemberChanges::default(),
             backups: Backups::default(),
             traffic,
             probes: Probes::default(),
@@ -167,15 +168,15 @@ impl World {
         client
     }
 
-    fn add_masters(&mut self) {
+    fn add_control_plane_nodes(&mut self) {
         let (replicas, from) = (self.spec.control_plane.replicas, self.spec.control_plane.from);
         let mut elected: [Vec<ClientId>; 2] = Default::default();
         for master in (0..replicas).map(MasterId) {
-            let clients = self.add_elected(master, from);
+            let clients = self.add_leader_election_clients(master, from);
             for component in [Component::ControllerManager, Component::Scheduler] {
                 elected[component as usize].push(clients[component as usize]);
             }
-            self.masters.push(Master { node: NodeId(master.0), elected: clients });
+            self.masters.push(ControlPlaneReplica { node: NodeId(master.0), elected: clients });
         }
         let [managers, schedulers] = elected;
         self.controllers = Controllers::new(managers);
@@ -183,28 +184,28 @@ impl World {
         for slot in 0..replicas {
             let (label, master) = (format!("master-{}", slot + 1), Some(MasterId(slot)));
             // Reports and fault targets identify a control-plane node by this label, so it does not get its real name.
-            self.add_machine(Instance { master, label, ..self.first_instance(None, slot) }, 0, true);
+            self.add_instance(Instance { master, label, ..self.initial_instance(None, slot) }, 0, true);
         }
     }
 
     /// Creates the API clients of a control-plane node's controller manager and scheduler.
-    pub(super) fn add_elected(&mut self, master: MasterId, version: Version) -> [ClientId; 2] {
+    pub(super) fn add_leader_election_clients(&mut self, master: MasterId, version: Version) -> [ClientId; 2] {
         [Component::ControllerManager, Component::Scheduler].map(|component| {
             let name = Name::new("elected").part(component as u64).part(u64::from(master.0));
             self.add_client(ClientKind::Elected(component, master), name, Route::Local(master), version)
         })
     }
 
-    fn add_pools(&mut self) {
+    fn add_node_pools(&mut self) {
         for pool in self.spec.pools.ids() {
             for slot in 0..self.spec.pools[pool].count {
-                self.add_machine(self.first_instance(Some(pool), slot), 0, true);
+                self.add_instance(self.initial_instance(Some(pool), slot), 0, true);
             }
         }
     }
 
     /// The instance at this position of a group before the upgrade.
-    fn first_instance(&self, pool: Option<PoolId>, slot: u32) -> Instance {
+    fn initial_instance(&self, pool: Option<PoolId>, slot: u32) -> Instance {
         let layout = self.store.layout();
         let listed = layout.initial_node(pool, slot);
         let group = pool.map_or("master", |pool| &self.spec.pools[pool].name);
@@ -221,7 +222,7 @@ impl World {
     }
 
     /// Adds an instance to every shared table and component.
-    pub(super) fn add_machine(&mut self, instance: Instance, incarnation: u32, powered: bool) -> NodeId {
+    pub(super) fn add_instance(&mut self, instance: Instance, incarnation: u32, powered: bool) -> NodeId {
         let (pool, slot, version, master) = (instance.pool, instance.slot, instance.version, instance.master);
         let group = pool.map_or("masters", |pool| &self.spec.pools[pool].name);
         let name = Name::new(group).part(u64::from(slot)).part(u64::from(incarnation));
@@ -239,7 +240,7 @@ impl World {
         self.kubelet_clients.push(client);
         self.kubelets.add(node, name, client, pool, &mut ctx!(self));
         let proxy =
-            self.passes_traffic(pool).then(|| self.add_client(ClientKind::Proxy(node), name.part(2), route, version));
+            self.carries_traffic(pool).then(|| self.add_client(ClientKind::Proxy(node), name.part(2), route, version));
         self.proxies.add(name, proxy);
         self.balancers.add(node, name, pool);
         let ZoneId(zone) = self.cloud.instances()[node].zone;
@@ -251,7 +252,7 @@ impl World {
 
     /// Whether requests pass through the nodes of `pool` (`None` is the control plane). Only then is their kube-proxy
     /// simulated.
-    fn passes_traffic(&self, pool: Option<PoolId>) -> bool {
+    fn carries_traffic(&self, pool: Option<PoolId>) -> bool {
         let balanced = |app: &AppSpec| app.service == ServiceKind::LoadBalancer;
         let outside =
             pool.is_some_and(|pool| self.spec.pools[pool].in_load_balancer) && self.spec.apps.iter().any(balanced);
@@ -273,17 +274,17 @@ impl World {
     fn register_nodes(&mut self) {
         for node in self.cloud.instances().ids() {
             let Instance { version, pool, slot, .. } = self.cloud.instances()[node];
-            self.set(Change::RegisterNode { node, version });
-            self.set(Change::NodeStatus { node, ready: NodeReady::True });
-            self.set(Change::NodeTaints { node, no_schedule: false, no_execute: false });
+            self.apply_initial_write(Change::RegisterNode { node, version });
+            self.apply_initial_write(Change::NodeStatus { node, ready: NodeReady::True });
+            self.apply_initial_write(Change::NodeTaints { node, no_schedule: false, no_execute: false });
             if self.store.layout().initial_node(pool, slot).is_some_and(|node| node.cordoned) {
-                self.set(Change::Cordon { node, unschedulable: true });
+                self.apply_initial_write(Change::Cordon { node, unschedulable: true });
             }
         }
     }
 
     /// Applies a write that is part of the initial state, without notifying watchers.
-    pub(super) fn set(&mut self, change: Change) {
+    pub(super) fn apply_initial_write(&mut self, change: Change) {
         let done = self.store.apply(&change, Time::ZERO);
         debug_assert!(
             done.is_ok(),
@@ -291,41 +292,41 @@ impl World {
         );
     }
 
-    fn fill_budgets(&mut self) {
+    fn init_pdb_statuses(&mut self) {
         for change in self.controllers.first_budgets(&mut ctx!(self)) {
-            self.set(change);
+            self.apply_initial_write(change);
         }
     }
 
     /// Gives the controller manager's and the scheduler's leases to their initial leaders.
-    fn elect(&mut self) {
+    fn elect_initial_leaders(&mut self) {
         for component in [Component::ControllerManager, Component::Scheduler] {
-            let master = self.first_leader(component);
+            let master = self.initial_leader(component);
             let (_, known) = self.store.lease(component);
-            self.set(Change::Lease { component, holder: Some((master, 0)), known });
+            self.apply_initial_write(Change::Lease { component, holder: Some((master, 0)), known });
         }
     }
 
-    fn first_leader(&self, component: Component) -> MasterId {
+    fn initial_leader(&self, component: Component) -> MasterId {
         let mut draw = self.draws.at(Purpose::Placement as u16, Name::new("lease").part(component as u64), 0);
         MasterId(draw.below(u64::from(self.spec.control_plane.replicas)) as u32)
     }
 
     /// Creates the ingress controllers for the initial running pods.
-    fn add_routers(&mut self) {
+    fn add_ingress_controllers(&mut self) {
         for pod in self.store.pods().ids() {
             let object = self.store.pods().now(pod);
             let (app, name) = (object.app, self.store.pods().name(pod));
             if let (Some(node), true) =
                 (object.node, self.spec.apps[app].router.is_some() && object.phase == Phase::Running)
             {
-                self.add_router(pod, node, name, app);
+                self.add_ingress_controller(pod, node, name, app);
             }
         }
     }
 
     /// Connects all API clients, with their watches at the latest revision.
-    fn connect(&mut self) {
+    fn connect_clients(&mut self) {
         self.api.begin(&mut ctx!(self));
         let revision: Revision = self.store.revision();
         for client in self.client_kinds.ids() {
@@ -358,14 +359,14 @@ impl World {
             self.routers.begin(pod, &mut ctx!(self));
         }
         let (manager, scheduler) =
-            (self.first_leader(Component::ControllerManager), self.first_leader(Component::Scheduler));
+            (self.initial_leader(Component::ControllerManager), self.initial_leader(Component::Scheduler));
         self.api.leads(Component::ControllerManager, self.masters[manager].elected[0], true);
         self.api.leads(Component::Scheduler, self.masters[scheduler].elected[1], true);
         self.controllers.begin(manager, &mut ctx!(self));
         self.schedulers.begin(scheduler, &mut ctx!(self));
         self.balancers.begin(from, self.masters[manager].elected[0], &mut ctx!(self));
         for app in self.spec.apps.ids() {
-            self.balancers.publish(app, self.targets.of_mut(app));
+            self.balancers.publish_targets(app, self.targets.of_mut(app));
         }
         // Discard the at-risk events that traffic emitted while the cluster was still empty and had no targets.
         self.out.facts.retain(|fact| !matches!(fact, Fact::ExposureBegan { .. }));
@@ -375,15 +376,15 @@ impl World {
             self.traffic.name_node(node, name, pool, &mut ctx!(self));
         }
         self.probes = Probes::begin(&mut ctx!(self));
-        self.out.notices.retain(|notice| !is_table(notice));
-        self.settle_effects();
+        self.out.notices.retain(|notice| !is_in_initial_tables(notice));
+        self.flush_effects();
         // Start-up emits one notice per pod. No later step needs that much capacity.
         self.out.notices.shrink_to_fit();
     }
 }
 
 /// Whether a start-up notice only repeats what the initial tables already contain.
-fn is_table(notice: &crate::world::messages::effects::Notice) -> bool {
+fn is_in_initial_tables(notice: &crate::world::messages::effects::Notice) -> bool {
     use crate::world::messages::effects::Notice;
     matches!(
         notice,

@@ -10,12 +10,12 @@ use crate::world::tables::watch::ClientKind;
 
 impl World {
     /// Handles etcd's result for a request: applies a committed write to the store, or passes the result to its sender.
-    pub(super) fn stored(&mut self, request: RequestId, result: Outcome) {
+    pub(super) fn on_etcd_result(&mut self, request: RequestId, result: Outcome) {
         if self.probes.owns(request) {
-            return self.probe_stored(request, result);
+            return self.on_probe_etcd_result(request, result);
         }
-        if self.member_orders.owns(request) {
-            return self.members_changed(request, result);
+        if self.member_orders.is_member_change(request) {
+            return self.on_member_change_result(request, result);
         }
         let Some((server, change)) = self.api.stored(request, result, &mut ctx!(self)) else { return };
         if let Change::Evict { .. } = change {
@@ -25,7 +25,7 @@ impl World {
         }
         let result = self.commit(&change);
         if result.is_ok() {
-            self.contradicts(request, &change);
+            self.notify_status_overwritten(request, &change);
         }
         self.api.applied(request, result, &mut ctx!(self));
     }
@@ -33,7 +33,7 @@ impl World {
     /// Notifies a kubelet when another client marks its pod unready or its node Unknown. A kubelet's watch normally
     /// skips status updates, since it writes them itself. But the node lifecycle controller's queued writes can arrive
     /// after the kubelet has recovered.
-    fn contradicts(&mut self, request: RequestId, change: &Change) {
+    fn notify_status_overwritten(&mut self, request: RequestId, change: &Change) {
         let (node, pod) = match *change {
             Change::PodStatus { pod, ready: false, .. } => (self.store.pods().now(pod).node, Some(pod)),
             Change::NodeStatus { node, ready: NodeReady::Unknown } => (Some(node), None),
@@ -42,8 +42,8 @@ impl World {
         let Some(kubelet) = node.map(|node| self.kubelet_clients[node]) else { return };
         // If a webhook intercepts leases, the kubelet already receives every update of its pods.
         let hears_anyway = pod.is_some() && self.spec.asks_about_leases();
-        if !hears_anyway && self.api.sender(request) != Some(kubelet) {
-            pod.into_iter().for_each(|pod| self.kubelets.expect_no_echo_of(pod));
+        if !hears_anyway && self.api.client_of_request(request) != Some(kubelet) {
+            pod.into_iter().for_each(|pod| self.kubelets.stop_awaiting_status_of(pod));
             self.api.resume_watch(kubelet, &mut ctx!(self));
         }
     }
@@ -57,12 +57,12 @@ impl World {
         let before = self.store.revision();
         match self.store.apply(change, self.now) {
             Ok(_) => {
-                self.announce(change, before);
-                self.is_heard_of(change);
+                self.trace_commit(change, before);
+                self.record_status_heartbeat(change);
                 let (kinds, proxies) = (&self.client_kinds, &self.proxies);
                 let at_work = |client| matches!(kinds[client], ClientKind::Proxy(node) if proxies.is_busy(node));
                 self.api.publish(at_work, &mut ctx!(self));
-                self.set_going();
+                self.notify_non_watchers();
                 Ok(())
             }
             Err(error) => {
@@ -77,7 +77,7 @@ impl World {
     /// Counts a kubelet's node status update as a heartbeat, if lease renewals are simulated as writes. Source:
     /// `pkg/controller/nodelifecycle`, `updateNodeHealth`: the probe timestamp is the newer of the status update and
     /// the lease renewal.
-    fn is_heard_of(&mut self, change: &Change) {
+    fn record_status_heartbeat(&mut self, change: &Change) {
         let node = match change {
             Change::RegisterNode { node, .. } => *node,
             Change::NodeStatus { node, ready: NodeReady::True | NodeReady::False } => *node,
@@ -89,9 +89,9 @@ impl World {
     }
 
     /// Passes the latest commit on to the consumers that have no watch: load balancers and polling actors.
-    fn set_going(&mut self) {
+    fn notify_non_watchers(&mut self) {
         let (mut nodes, mut endpoints) = (false, None);
-        for touched in self.store.last_touched() {
+        for touched in self.store.last_modified() {
             match touched {
                 Touched::Node(_) => {
                     nodes = true;
@@ -102,7 +102,7 @@ impl World {
                     let object = self.store.pods().now(pod);
                     if object.gone {
                         self.changes.ended.push(pod);
-                        self.balancers.pod_removed(object.app, &ctx!(self));
+                        self.balancers.on_pod_removed(object.app, &ctx!(self));
                     }
                     if self.spec.apps[object.app].balancer.as_ref().is_some_and(|balancer| balancer.readiness_gate) {
                         endpoints = Some(object.app);
@@ -123,7 +123,7 @@ impl World {
     }
 
     /// Emits the trace events for a committed change.
-    fn announce(&mut self, change: &Change, before: Revision) {
+    fn trace_commit(&mut self, change: &Change, before: Revision) {
         let (store, facts) = (&self.store, &mut self.out.facts);
         let pod_before = |pod: PodId| store.pods().at(pod, before);
         let leaves = |pod: PodId| match store.pods().now(pod).gone {
@@ -132,7 +132,7 @@ impl World {
         };
         match change {
             Change::CreatePod { .. } | Change::CreatePodAt { .. } => {
-                for touched in store.last_touched() {
+                for touched in store.last_modified() {
                     if let Touched::Pod(pod) = touched {
                         facts.push(Fact::PodCreated { pod });
                     }

@@ -1,24 +1,24 @@
 //! The simulated cluster as a whole: all components, their shared tables, and the routing of messages between them.
 
 pub mod begin;
+mod commands;
 mod commits;
-mod first_pods;
-mod machines;
-mod members;
-mod nature;
-mod orders;
-mod past;
-mod probing;
+mod etcd_members;
+mod faults;
+mod inert_faults;
+mod initial_pods;
+mod instances;
+mod notices;
 mod restore;
-mod routes;
 mod routing;
+mod synthetic_probes;
 
 use std::sync::Arc;
 
-use crate::base::{IdVec, Shared, Time};
+use crate::base::{CopyOnWrite, IdVec, Time};
 use crate::engine::Draws;
 use crate::engine::queue::Popped;
-use crate::world::cluster::members::MemberOrders;
+use crate::world::cluster::etcd_members::PendingMemberChanges;
 use crate::world::cluster::restore::Backups;
 use crate::world::components::api::{Api, ApiEvent};
 use crate::world::components::balancer::Balancers;
@@ -49,7 +49,7 @@ use crate::world::traffic::Traffic;
 
 /// The current instance and API clients of one control-plane replica.
 #[derive(Clone, Debug)]
-struct Master {
+struct ControlPlaneReplica {
     /// The instance that currently hosts the replica.
     node: NodeId,
     /// The API clients of the replica's controller manager and scheduler.
@@ -79,16 +79,16 @@ pub struct World {
     proxies: Proxies,
     routers: Routers,
     balancers: Balancers,
-    cloud: Shared<Cloud>,
-    static_pods: Shared<StaticPods>,
+    cloud: CopyOnWrite<Cloud>,
+    static_pods: CopyOnWrite<StaticPods>,
     joins: Joins,
-    member_orders: MemberOrders,
+    member_orders: PendingMemberChanges,
     backups: Backups,
     traffic: Traffic,
     probes: Probes,
-    masters: Shared<IdVec<MasterId, Master>>,
-    kubelet_clients: Shared<IdVec<NodeId, ClientId>>,
-    client_kinds: Shared<IdVec<ClientId, ClientKind>>,
+    masters: CopyOnWrite<IdVec<MasterId, ControlPlaneReplica>>,
+    kubelet_clients: CopyOnWrite<IdVec<NodeId, ClientId>>,
+    client_kinds: CopyOnWrite<IdVec<ClientId, ClientKind>>,
     /// Whether an injected fault makes cluster validation pass regardless of the cluster's health.
     flattered: bool,
     /// Changes visible to actors since the last `take_changes`.
@@ -151,12 +151,12 @@ impl World {
         self.now = popped.at;
         match popped.event {
             Event::Etcd(event) => self.etcd.step(event, &mut ctx!(self)),
-            Event::Api(ApiEvent::Delivers { client, revision }) => self.delivers(client, revision),
+            Event::Api(ApiEvent::Delivers { client, revision }) => self.deliver_watch_events(client, revision),
             Event::Api(event) => self.api.step(event, &mut ctx!(self)),
             Event::Controllers(event) => self.controllers.step(event, &mut ctx!(self)),
             Event::Scheduler(event) => self.schedulers.step(event, &mut ctx!(self)),
             Event::Kubelet(event) => self.kubelets.step(event, &mut ctx!(self)),
-            Event::Proxy(event) => self.proxy_steps(event),
+            Event::Proxy(event) => self.on_proxy_event(event),
             Event::Router(event) => self.routers.step(event, &mut ctx!(self)),
             Event::Balancer(event) => self.balancers.step(event, &mut ctx!(self)),
             Event::Cloud(event) => {
@@ -169,31 +169,31 @@ impl World {
                 if let ReplyTo::Actor { actor, order } = to {
                     return Some(Outside::Answer { actor, order, result });
                 }
-                self.answered(to, result);
+                self.deliver_response(to, result);
             }
             Event::Fault(fault) => return Some(Outside::Strike(fault)),
             Event::Repair(fault) => return Some(Outside::Repair(fault)),
             Event::StaticPod(event) => {
-                let runs = self.runs(event.master, event.process);
+                let runs = self.is_process_running(event.master, event.process);
                 self.static_pods.step(event, runs, &mut ctx!(self));
             }
-            Event::Probe(event) => self.probe_event(event),
-            Event::Restored => self.restored(),
+            Event::Probe(event) => self.on_probe_event(event),
+            Event::Restored => self.finish_etcd_restore(),
             Event::Joining(event) => self.joins.step(event, &mut ctx!(self)),
         }
         if !self.out.notices.is_empty() || !self.out.requests.is_empty() {
-            self.settle_effects();
+            self.flush_effects();
         }
         None
     }
 
     /// Delivers pending notices and API requests, including those that they trigger, until none is left.
-    fn settle_effects(&mut self) {
+    fn flush_effects(&mut self) {
         loop {
             let mut next = 0;
             while let Some(notice) = self.out.notices.get(next).copied() {
                 next += 1;
-                self.notice(notice);
+                self.dispatch_notice(notice);
             }
             self.out.notices.clear();
             if self.out.requests.is_empty() {
@@ -213,7 +213,7 @@ impl World {
     }
 
     /// Delivers an API response to the component that sent the request.
-    fn answered(&mut self, to: ReplyTo, result: Outcome) {
+    fn deliver_response(&mut self, to: ReplyTo, result: Outcome) {
         let mut ctx = ctx!(self);
         match to {
             ReplyTo::Kubelet { node, token } => {
@@ -231,7 +231,7 @@ impl World {
 
     /// Advances a kube-proxy's watch cursor past the updates that arrived while it was busy, then handles its event.
     #[inline(never)]
-    fn proxy_steps(&mut self, event: ProxyEvent) {
+    fn on_proxy_event(&mut self, event: ProxyEvent) {
         let node = event.node();
         if let Some(client) = self.proxies.client(node)
             && let Some(revision) = self.api.looks_up(client, self.now)
@@ -240,11 +240,11 @@ impl World {
             cursor.revision = cursor.revision.max(revision);
         }
         self.proxies.step(event, &mut ctx!(self));
-        self.proxy_rests(node);
+        self.on_proxy_idle(node);
     }
 
     /// Switches an idle or stopped kube-proxy back to receiving each watch update as an event.
-    fn proxy_rests(&mut self, node: NodeId) {
+    fn on_proxy_idle(&mut self, node: NodeId) {
         if let Some(client) = self.proxies.client(node)
             && !self.proxies.is_busy(node)
         {
@@ -254,7 +254,7 @@ impl World {
 
     /// Advances a client's watch cursor to `revision` and notifies its component.
     #[inline(never)]
-    fn delivers(&mut self, client: ClientId, revision: Revision) {
+    fn deliver_watch_events(&mut self, client: ClientId, revision: Revision) {
         let from = self.watches.cursor(client);
         if !self.api.is_delivered(client) || revision <= from {
             return;
@@ -281,7 +281,7 @@ impl World {
     }
 
     /// The control-plane replica that currently runs on `node`, if any.
-    fn master_on(&self, node: NodeId) -> Option<MasterId> {
+    fn control_plane_replica_on(&self, node: NodeId) -> Option<MasterId> {
         self.cloud.instances()[node].master.filter(|master| self.masters[*master].node == node)
     }
 
@@ -294,7 +294,7 @@ impl World {
         self.net.host(node).powered
     }
     /// The control-plane replicas, including those that an upgrade has added or removed.
-    pub(crate) fn replicas(&self) -> impl Iterator<Item = MasterId> {
+    pub(crate) fn control_plane_replicas(&self) -> impl Iterator<Item = MasterId> {
         self.masters.ids()
     }
     /// The simulated time of the last step.
@@ -372,18 +372,18 @@ impl World {
         std::mem::take(&mut self.changes)
     }
     /// Replaces the scenario with a copy that has a different simulated time limit.
-    pub(crate) fn lasts_as(&mut self, spec: Arc<Spec>) {
+    pub(crate) fn set_time_limit_from(&mut self, spec: Arc<Spec>) {
         self.spec = spec;
     }
     /// Stops recording request latencies, for runs whose latencies will not be read.
-    pub(crate) fn forgo_latencies(&mut self) {
-        self.traffic.forgo_latencies();
+    pub(crate) fn disable_latency_recording(&mut self) {
+        self.traffic.disable_latency_recording();
     }
     /// Ends the run at `at`, accounting for all traffic up to that time.
     pub fn finish(&mut self, at: Time) {
         self.now = self.now.max(at);
         self.traffic.finish(&mut ctx!(self));
-        self.settle_effects();
+        self.flush_effects();
     }
     /// Returns a `Ctx` for code in higher layers that extends the simulation.
     pub fn ctx(&mut self) -> Ctx<'_> {

@@ -26,11 +26,11 @@ use crate::world::store::{ApiError, Change, NodeReady, Store};
 
 /// Time from stopping the API servers until the restored members start: copying files to each control-plane node,
 /// running `etcdutl snapshot restore` and moving manifests back. Estimate for a practised operator with a script.
-const RESTORE_TAKES: Span = Span::mins(2);
+const RESTORE_DURATION: Span = Span::mins(2);
 
 /// An etcd snapshot: a copy of the store and the time at which it was taken.
 #[derive(Clone, Debug)]
-pub(super) struct Saved {
+pub(super) struct EtcdSnapshot {
     store: Store,
     at: Time,
 }
@@ -38,29 +38,29 @@ pub(super) struct Saved {
 /// The latest etcd snapshot and any restore in progress.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Backups {
-    newest: Option<Box<Saved>>,
+    newest: Option<Box<EtcdSnapshot>>,
     /// `Some` while a restore is in progress. The inner value is the recipient of its result, if any.
     restoring: Option<Option<ReplyTo>>,
 }
 
 impl World {
     /// Takes an etcd snapshot. Fails if no member can serve requests.
-    pub(super) fn snapshot(&mut self) -> Outcome {
+    pub(super) fn take_etcd_snapshot(&mut self) -> Outcome {
         if !self.masters.ids().any(|master| self.etcd.serves(master)) {
             return Err(ApiError::Unavailable);
         }
-        self.backups.newest = Some(Box::new(Saved { store: self.store.clone(), at: self.now }));
+        self.backups.newest = Some(Box::new(EtcdSnapshot { store: self.store.clone(), at: self.now }));
         self.out.facts.push(Fact::SnapshotTaken);
         Ok(())
     }
 
     /// Destroys the data of all etcd members.
-    pub(super) fn lose_etcd(&mut self) {
+    pub(super) fn destroy_etcd_data(&mut self) {
         self.etcd.lose(&mut ctx!(self));
     }
 
     /// Starts restoring etcd from the latest snapshot. `to` is notified when the restore completes.
-    pub(super) fn restore(&mut self, to: Option<ReplyTo>) -> Outcome {
+    pub(super) fn start_etcd_restore(&mut self, to: Option<ReplyTo>) -> Outcome {
         if self.backups.newest.is_none() {
             return Err(ApiError::NotFound);
         }
@@ -72,16 +72,16 @@ impl World {
             self.api.signal(master, Signal::Kill, &mut ctx!(self));
         }
         self.etcd.lose(&mut ctx!(self));
-        self.out.queue.push(self.now + RESTORE_TAKES, Event::Restored);
+        self.out.queue.push(self.now + RESTORE_DURATION, Event::Restored);
         Ok(())
     }
 
     /// Completes a restore: resets the store to the snapshot, and restarts etcd, the API servers and the kubelets of
     /// lost Nodes.
-    pub(super) fn restored(&mut self) {
+    pub(super) fn finish_etcd_restore(&mut self) {
         let (Some(saved), Some(to)) = (self.backups.newest.take(), self.backups.restoring.take()) else { return };
         self.etcd.restore(&mut ctx!(self));
-        let vanished = self.rewind(&saved.store, saved.at);
+        let vanished = self.rewind_store(&saved.store, saved.at);
         self.backups.newest = Some(saved);
         for master in self.masters.ids() {
             for process in [MasterProcess::Etcd, MasterProcess::ApiServer] {
@@ -100,7 +100,7 @@ impl World {
     }
 
     /// Resets the store to the snapshot. Returns the nodes whose Node objects were lost.
-    fn rewind(&mut self, saved: &Store, at: Time) -> Vec<NodeId> {
+    fn rewind_store(&mut self, saved: &Store, at: Time) -> Vec<NodeId> {
         let writes = self.store.revision().0 - saved.revision().0;
         let vanished = self.rewind_nodes(saved);
         let (mut gone, mut back) = (0, 0);
@@ -110,14 +110,14 @@ impl World {
             match (then, is_there) {
                 (None, true) => {
                     gone += 1;
-                    self.back_to(Change::RemovePod { pod });
+                    self.apply_rewind_change(Change::RemovePod { pod });
                 }
                 (Some(then), false) => {
                     back += 1;
-                    self.back_to(Change::CreatePod { set: then.set });
+                    self.apply_rewind_change(Change::CreatePod { set: then.set });
                     let pod = PodId::from_index(self.store.pods().len() - 1);
                     if let Some(node) = then.node {
-                        self.back_to(Change::Bind { pod, node });
+                        self.apply_rewind_change(Change::Bind { pod, node });
                     }
                 }
                 (Some(_), true) | (None, false) => {}
@@ -141,26 +141,26 @@ impl World {
             match (then, now.exists) {
                 (None, true) => {
                     vanished.push(node);
-                    self.back_to(Change::DeleteNode { node });
+                    self.apply_rewind_change(Change::DeleteNode { node });
                 }
                 (Some(then), exists) => {
                     if !exists {
-                        self.back_to(Change::RegisterNode { node, version: then.version });
-                        self.back_to(Change::NodeStatus { node, ready: NodeReady::True });
+                        self.apply_rewind_change(Change::RegisterNode { node, version: then.version });
+                        self.apply_rewind_change(Change::NodeStatus { node, ready: NodeReady::True });
                     }
                     let (unschedulable, tainted) = (then.unschedulable, then.prefer_no_schedule);
                     if now.unschedulable != unschedulable {
-                        self.back_to(Change::Cordon { node, unschedulable });
+                        self.apply_rewind_change(Change::Cordon { node, unschedulable });
                     }
                     if now.prefer_no_schedule != tainted {
-                        self.back_to(Change::PreferNoSchedule { node, tainted });
+                        self.apply_rewind_change(Change::PreferNoSchedule { node, tainted });
                     }
                     if now.excluded_from_balancers != then.excluded_from_balancers {
                         let excluded = then.excluded_from_balancers;
-                        self.back_to(Change::ExcludeFromBalancers { node, excluded });
+                        self.apply_rewind_change(Change::ExcludeFromBalancers { node, excluded });
                     }
                     if now.out_of_service != then.out_of_service {
-                        self.back_to(Change::OutOfService { node, tainted: then.out_of_service });
+                        self.apply_rewind_change(Change::OutOfService { node, tainted: then.out_of_service });
                     }
                 }
                 (None, false) => {}
@@ -171,7 +171,7 @@ impl World {
 
     /// Applies one change that moves the store toward the snapshot. Errors are ignored, and controllers reconcile what
     /// remains.
-    fn back_to(&mut self, change: Change) {
+    fn apply_rewind_change(&mut self, change: Change) {
         let _ = self.commit(&change);
     }
 }

@@ -10,7 +10,7 @@ use crate::world::tables::watch::ClientKind;
 
 impl World {
     #[inline(never)]
-    pub(super) fn rules_changed(&mut self, node: NodeId, from: Revision, to: Revision) {
+    pub(super) fn on_proxy_rules_changed(&mut self, node: NodeId, from: Revision, to: Revision) {
         let from = if self.store.reaches_back(from) { from } else { Revision(0) };
         self.rules.set(node, to);
         if from > Revision(0) {
@@ -24,16 +24,16 @@ impl World {
             }
         }
         self.traffic.rules_changed(node, from, to, &mut ctx!(self));
-        self.balancers.rules_changed(node, from, to, &mut ctx!(self));
+        self.balancers.on_proxy_rules_changed(node, from, to, &mut ctx!(self));
     }
 
     /// Handles an ingress controller pod moving from EndpointSlice revision `from` to `to`.
-    pub(super) fn routes_changed(&mut self, pod: PodId, from: Revision, to: Revision) {
+    pub(super) fn on_ingress_routes_changed(&mut self, pod: PodId, from: Revision, to: Revision) {
         if from > Revision(0) && to > from {
             let mut last = None;
             for endpoint in self.store.endpoints_touched(from, to) {
                 let app = self.store.pods().app(endpoint);
-                if last != Some(app) && self.passes(pod, app) {
+                if last != Some(app) && self.forwards_traffic_to(pod, app) {
                     self.out.facts.push(Fact::RouterFollows { pod, app });
                     last = Some(app);
                 }
@@ -43,13 +43,13 @@ impl World {
     }
 
     /// Whether any client group reaches `app` through this pod's workload.
-    fn passes(&self, pod: PodId, app: AppId) -> bool {
+    fn forwards_traffic_to(&self, pod: PodId, app: AppId) -> bool {
         let front = self.store.pods().app(pod);
         self.spec.groups.iter().any(|group| group.via == Some(front) && group.app == app)
     }
 
     /// Starts the pod's ingress controller, if it is one.
-    pub(super) fn router_starts(&mut self, pod: PodId) {
+    pub(super) fn start_ingress_controller(&mut self, pod: PodId) {
         let object = self.store.pods().now(pod);
         let (app, name, Some(node)) = (object.app, self.store.pods().name(pod), object.node) else { return };
         if self.spec.apps[app].router.is_none() {
@@ -58,7 +58,7 @@ impl World {
         let version = self.spec.control_plane.from;
         let client = match self.routers.client(pod) {
             Some(client) => client,
-            None => self.add_router(pod, node, name, app),
+            None => self.add_ingress_controller(pod, node, name, app),
         };
         // A restarted process has no cached state and must list from scratch.
         self.watches.cursor_mut(client).revision = Revision(0);
@@ -66,7 +66,7 @@ impl World {
         self.routers.starts(pod, &mut ctx!(self));
     }
 
-    pub(super) fn add_router(&mut self, pod: PodId, node: NodeId, name: Name, app: AppId) -> ClientId {
+    pub(super) fn add_ingress_controller(&mut self, pod: PodId, node: NodeId, name: Name, app: AppId) -> ClientId {
         let version = self.spec.control_plane.from;
         let route = Route::Balanced;
         let client = self.add_client(ClientKind::Router(pod, node), name.part(1), route, version);
@@ -75,7 +75,7 @@ impl World {
     }
 
     /// Stops the pod's ingress controller. Its data plane keeps the last synced routes.
-    pub(super) fn router_stops(&mut self, pod: PodId) {
+    pub(super) fn stop_ingress_controller(&mut self, pod: PodId) {
         if let Some(client) = self.routers.client(pod) {
             self.routers.stops(pod);
             self.api.client_stops(client, &mut ctx!(self));

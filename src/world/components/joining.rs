@@ -16,11 +16,11 @@ use crate::world::messages::membership::MemberChange;
 use crate::world::purpose::Purpose;
 
 /// Time from kubelet start until the first etcd call: preflight checks, certificates and TLS bootstrap. Estimate.
-const PREPARES: Span = Span::secs(10);
+const PREPARATION_TIME: Span = Span::secs(10);
 /// Interval between retries of an etcd call. Source: kubeadm `constants.go`, EtcdAPICallRetryInterval.
-const RETRY: Span = Span::millis(500);
+const RETRY_INTERVAL: Span = Span::millis(500);
 /// How long kubeadm retries an etcd call before it fails. Source: kubeadm `timeouts.etcdAPICall`.
-const PATIENCE: Span = Span::mins(2);
+const RETRY_TIMEOUT: Span = Span::mins(2);
 
 /// An action that a joining control-plane node requests from other components.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,7 +42,7 @@ pub enum JoinEvent {
 
 /// The etcd membership change that a joining node requests next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Stage {
+enum JoinStage {
     Add { learner: bool },
     Promote,
 }
@@ -51,7 +51,7 @@ enum Stage {
 #[derive(Clone, Copy, Debug)]
 struct Join {
     master: MasterId,
-    stage: Stage,
+    stage: JoinStage,
     /// When the first attempt of the current stage was made.
     since: Time,
 }
@@ -66,9 +66,9 @@ impl Joins {
     /// Starts the join of a new control-plane node whose kubelet has just started at `version`.
     pub fn begins(&mut self, master: MasterId, version: crate::base::Version, ctx: &mut Ctx<'_>) {
         let learner = Behaviour::of(version).join_as_learner;
-        let since = ctx.now + PREPARES;
+        let since = ctx.now + PREPARATION_TIME;
         self.joins.retain(|join| join.master != master);
-        self.joins.push(Join { master, stage: Stage::Add { learner }, since });
+        self.joins.push(Join { master, stage: JoinStage::Add { learner }, since });
         ctx.at(since, Event::Joining(JoinEvent::Asks(master)));
     }
 
@@ -82,7 +82,7 @@ impl Joins {
         match event {
             JoinEvent::Asks(master) => {
                 if let Some(join) = self.joins.iter().find(|join| join.master == master) {
-                    ctx.notify(Notice::Joining(JoinNotice::Reconfigure(join.change(), master)));
+                    ctx.notify(Notice::Joining(JoinNotice::Reconfigure(join.next_member_change(), master)));
                 }
             }
             JoinEvent::Starts(master) => {
@@ -98,22 +98,22 @@ impl Joins {
         let Some(index) = self.joins.iter().position(|join| join.master == master) else { return };
         let join = &mut self.joins[index];
         match (done, join.stage) {
-            (false, _) if ctx.now.since(join.since) < PATIENCE => {
-                ctx.after(RETRY, Event::Joining(JoinEvent::Asks(master)));
+            (false, _) if ctx.now.since(join.since) < RETRY_TIMEOUT => {
+                ctx.after(RETRY_INTERVAL, Event::Joining(JoinEvent::Asks(master)));
             }
-            (true, Stage::Add { learner }) => {
+            (true, JoinStage::Add { learner }) => {
                 let name = Name::new("join").part(u64::from(master.0));
                 let mut draw = ctx.draw(Purpose::ContainerStart, name, 0);
                 let timings = &ctx.spec.timings;
                 let starts = timings.sandbox.sample(&mut draw) + timings.container_start.sample(&mut draw);
                 ctx.after(starts, Event::Joining(JoinEvent::Starts(master)));
                 if learner {
-                    (join.stage, join.since) = (Stage::Promote, ctx.now + starts + RETRY);
+                    (join.stage, join.since) = (JoinStage::Promote, ctx.now + starts + RETRY_INTERVAL);
                     ctx.at(join.since, Event::Joining(JoinEvent::Asks(master)));
                 }
             }
             // The join has succeeded, or kubeadm has given up retrying.
-            (true, Stage::Promote) | (false, _) => {
+            (true, JoinStage::Promote) | (false, _) => {
                 self.joins.swap_remove(index);
             }
         }
@@ -121,11 +121,11 @@ impl Joins {
 }
 
 impl Join {
-    fn change(&self) -> MemberChange {
+    fn next_member_change(&self) -> MemberChange {
         match self.stage {
-            Stage::Add { learner: true } => MemberChange::AddLearner(self.master),
-            Stage::Add { learner: false } => MemberChange::AddVoter(self.master),
-            Stage::Promote => MemberChange::Promote(self.master),
+            JoinStage::Add { learner: true } => MemberChange::AddLearner(self.master),
+            JoinStage::Add { learner: false } => MemberChange::AddVoter(self.master),
+            JoinStage::Promote => MemberChange::Promote(self.master),
         }
     }
 }

@@ -17,7 +17,7 @@ use crate::world::purpose::Purpose;
 use crate::world::store::ApiError;
 
 /// First request id for synthetic probes. Regular API clients count up from zero.
-const FIRST_ID: u32 = 1 << 31;
+const FIRST_REQUEST_ID: u32 = 1 << 31;
 
 /// An event of a synthetic probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,7 +56,7 @@ pub struct Flight {
 
 /// The state of one synthetic probe.
 #[derive(Clone, Debug)]
-struct Client {
+struct ProbeClient {
     name: Name,
     /// Number of requests sent so far. Used as the ordinal of their random samples.
     sent: u64,
@@ -70,7 +70,7 @@ struct Client {
 /// All synthetic probes and their in-flight requests.
 #[derive(Clone, Debug, Default)]
 pub struct Probes {
-    clients: IdVec<ProbeId, Client>,
+    clients: IdVec<ProbeId, ProbeClient>,
     /// In-flight requests keyed by id, and therefore in sending order.
     flights: BTreeMap<u32, Flight>,
     next: u32,
@@ -82,7 +82,7 @@ impl Probes {
         let mut probes = Probes::default();
         for (probe, spec) in ctx.spec.probes.entries() {
             let name = Name::new("probe").with(Name::new(&spec.name));
-            probes.clients.push(Client { name, sent: 0, in_flight: 0, waits: false, timed: false });
+            probes.clients.push(ProbeClient { name, sent: 0, in_flight: 0, waits: false, timed: false });
             let phase = ctx.draw(Purpose::Phase, name, 0).span_below(spec.interval);
             ctx.at(Time::ZERO + spec.from + phase, Event::Probe(ProbeEvent::Sends(probe)));
         }
@@ -91,7 +91,7 @@ impl Probes {
 
     /// Whether `request` was sent by a synthetic probe.
     pub fn owns(&self, request: RequestId) -> bool {
-        request.0 >= FIRST_ID
+        request.0 >= FIRST_REQUEST_ID
     }
 
     /// Looks up an in-flight request. Returns `None` if it has finished.
@@ -137,25 +137,28 @@ impl Probes {
         }
         let overhead = spec.overhead.sample(&mut ctx.draw(Purpose::ProbeOverhead, client.name, client.sent));
         ctx.after(spec.interval + overhead, Event::Probe(ProbeEvent::Sends(probe)));
-        let sent = spec.targets(ctx.spec.control_plane.replicas).into_iter().map(|target| self.add(probe, target, ctx));
+        let sent = spec
+            .targets(ctx.spec.control_plane.replicas)
+            .into_iter()
+            .map(|target| self.add_request(probe, target, ctx));
         let sent = sent.collect();
-        self.times(probe, ctx);
+        self.schedule_timeout(probe, ctx);
         sent
     }
 
-    fn add(&mut self, probe: ProbeId, target: Option<MasterId>, ctx: &Ctx<'_>) -> RequestId {
+    fn add_request(&mut self, probe: ProbeId, target: Option<MasterId>, ctx: &Ctx<'_>) -> RequestId {
         let client = &mut self.clients[probe];
         let key = (client.name, client.sent);
         client.sent += 1;
         client.in_flight += 1;
-        let id = FIRST_ID | self.next;
-        self.next = (self.next + 1) & !FIRST_ID;
+        let id = FIRST_REQUEST_ID | self.next;
+        self.next = (self.next + 1) & !FIRST_REQUEST_ID;
         self.flights.insert(id, Flight { probe, target, server: None, sent: ctx.now, taken: false, key });
         RequestId(id)
     }
 
     /// Schedules the timeout of a probe's oldest request, unless one is already scheduled.
-    fn times(&mut self, probe: ProbeId, ctx: &mut Ctx<'_>) {
+    fn schedule_timeout(&mut self, probe: ProbeId, ctx: &mut Ctx<'_>) {
         let oldest = self.flights.values().find(|flight| flight.probe == probe);
         let client = &mut self.clients[probe];
         if let Some(flight) = oldest.filter(|_| !client.timed) {
@@ -208,9 +211,9 @@ mod tests {
     use crate::world::spec::{PlaneProbeSpec, ProbeKind, ProbeTarget};
     use crate::world::testkit::{FakeCluster, small_spec};
 
-    const ONLY: ProbeId = ProbeId(0);
+    const PROBE: ProbeId = ProbeId(0);
 
-    fn fake(change: impl FnOnce(&mut PlaneProbeSpec)) -> FakeCluster {
+    fn cluster_with_probe(change: impl FnOnce(&mut PlaneProbeSpec)) -> FakeCluster {
         let mut probe = PlaneProbeSpec {
             name: "puts".to_owned(),
             kind: ProbeKind::EtcdPut,
@@ -240,7 +243,7 @@ mod tests {
                 ProbeEvent::Sends(probe) => {
                     for request in probes.sends(probe, &mut ctx) {
                         assert!(probes.owns(request) && probes.flight(request).is_some());
-                        if ends(u64::from(request.0 - FIRST_ID)) {
+                        if ends(u64::from(request.0 - FIRST_REQUEST_ID)) {
                             probes.ends(request, Ok(()), Span::millis(1), &mut ctx);
                         }
                     }
@@ -253,11 +256,11 @@ mod tests {
                 ProbeEvent::Arrives(_) | ProbeEvent::Fails { .. } => panic!("nothing is sent here"),
             }
         }
-        assert_eq!(probes.in_flight(ONLY, Some(MasterId(1))), 0, "every request ends");
+        assert_eq!(probes.in_flight(PROBE, Some(MasterId(1))), 0, "every request ends");
         std::mem::take(&mut fake.out.facts)
     }
 
-    fn sent(facts: &[Fact]) -> Vec<Time> {
+    fn send_times(facts: &[Fact]) -> Vec<Time> {
         let mut sent: Vec<Time> = facts
             .iter()
             .map(|fact| match *fact {
@@ -270,9 +273,9 @@ mod tests {
     }
 
     #[test]
-    fn an_open_loop_keeps_its_pace_whatever_becomes_of_its_requests_and_each_ends_once() {
-        let facts = run(&mut fake(|_| ()), |request| request % 3 != 0);
-        let sent = sent(&facts);
+    fn a_probe_keeps_its_rate_regardless_of_results_and_each_request_ends_once() {
+        let facts = run(&mut cluster_with_probe(|_| ()), |request| request % 3 != 0);
+        let sent = send_times(&facts);
         assert_eq!(sent.len(), 10);
         assert!(sent.windows(2).all(|pair| pair[1].since(pair[0]) == Span::millis(20)), "{sent:?}");
         for fact in facts {
@@ -282,32 +285,32 @@ mod tests {
     }
 
     #[test]
-    fn what_starting_a_request_takes_slows_the_pace() {
-        let facts = run(&mut fake(|probe| probe.overhead = Dist::Fixed(Span::millis(5))), |_| true);
-        let sent = sent(&facts);
+    fn per_request_overhead_lowers_the_probe_rate() {
+        let facts = run(&mut cluster_with_probe(|probe| probe.overhead = Dist::Fixed(Span::millis(5))), |_| true);
+        let sent = send_times(&facts);
         assert_eq!(sent.len(), 8);
         assert!(sent.windows(2).all(|pair| pair[1].since(pair[0]) == Span::millis(25)), "{sent:?}");
     }
 
     #[test]
-    fn at_its_limit_a_probe_sends_when_a_request_ends() {
-        let facts = run(&mut fake(|probe| probe.in_flight_max = Some(1)), |_| false);
-        let sent = sent(&facts);
+    fn a_probe_at_its_in_flight_limit_sends_when_a_request_ends() {
+        let facts = run(&mut cluster_with_probe(|probe| probe.in_flight_max = Some(1)), |_| false);
+        let sent = send_times(&facts);
         assert!(sent.windows(2).all(|pair| pair[1].since(pair[0]) == Span::millis(50)), "{sent:?}");
         assert_eq!(sent.len(), 4);
     }
 
     #[test]
-    fn each_member_is_asked_at_the_same_moment() {
-        let facts = run(&mut fake(|probe| probe.target = ProbeTarget::EachMember), |_| true);
-        let sent = sent(&facts);
+    fn all_etcd_members_are_probed_at_the_same_time() {
+        let facts = run(&mut cluster_with_probe(|probe| probe.target = ProbeTarget::EachMember), |_| true);
+        let sent = send_times(&facts);
         assert_eq!(sent.len(), 30);
         assert!(sent.chunks(3).all(|turn| turn[0] == turn[2]), "{sent:?}");
     }
 
     #[test]
-    fn an_answer_after_the_time_out_is_none() {
-        let mut fake = fake(|probe| probe.reaction = Dist::Fixed(Span::millis(60)));
+    fn a_response_after_the_timeout_is_ignored() {
+        let mut fake = cluster_with_probe(|probe| probe.reaction = Dist::Fixed(Span::millis(60)));
         let facts = run(&mut fake, |_| true);
         let late = |fact: &Fact| matches!(fact, Fact::Probed { result: Err(ApiError::Timeout), took, .. } if *took == Span::millis(50));
         assert!(facts.iter().all(late), "{facts:?}");

@@ -101,7 +101,7 @@ impl Proxies {
     pub fn begin(&mut self, node: NodeId, version: Version, ctx: &mut Ctx<'_>) {
         if let Some(proxy) = &mut self.nodes[node] {
             proxy.running = true;
-            (proxy.gate, proxy.rest) = gate(version, ctx);
+            (proxy.gate, proxy.rest) = sync_rate_limit(version, ctx);
             ctx.notify(Notice::Rules(node, Revision(0), ctx.store.revision()));
         }
     }
@@ -110,19 +110,19 @@ impl Proxies {
     pub fn step(&mut self, event: ProxyEvent, ctx: &mut Ctx<'_>) {
         match event {
             ProxyEvent::Syncs { node, generation } => {
-                if self.is_current(node, generation) {
-                    self.syncs(node, ctx);
+                if self.is_current_generation(node, generation) {
+                    self.start_sync(node, ctx);
                 }
             }
             ProxyEvent::Synced { node, generation, revision } => {
-                if self.is_current(node, generation) {
-                    self.synced(node, revision, ctx);
+                if self.is_current_generation(node, generation) {
+                    self.finish_sync(node, revision, ctx);
                 }
             }
         }
     }
 
-    fn is_current(&self, node: NodeId, generation: u32) -> bool {
+    fn is_current_generation(&self, node: NodeId, generation: u32) -> bool {
         self.nodes[node].as_ref().is_some_and(|proxy| proxy.running && proxy.generation == generation)
     }
 
@@ -132,23 +132,23 @@ impl Proxies {
             && proxy.running
             && !proxy.busy
         {
-            self.asks(node, ctx);
+            self.request_sync(node, ctx);
         }
     }
 
     /// Starts a sync as soon as the rate limiter allows.
-    fn asks(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
+    fn request_sync(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let Some(proxy) = &mut self.nodes[node] else { return };
         proxy.busy = true;
         let start = proxy.gate.take(1, ctx.now).max(proxy.rests_until);
         let generation = proxy.generation;
         match start <= ctx.now {
-            true => self.syncs(node, ctx),
+            true => self.start_sync(node, ctx),
             false => ctx.at(start, Event::Proxy(ProxyEvent::Syncs { node, generation })),
         }
     }
 
-    fn syncs(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
+    fn start_sync(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let Some(proxy) = &mut self.nodes[node] else { return };
         proxy.syncs += 1;
         let mut draw = ctx.draw(Purpose::ProxySync, proxy.name, u64::from(proxy.syncs));
@@ -157,13 +157,13 @@ impl Proxies {
         ctx.after(lasts, Event::Proxy(ProxyEvent::Synced { node, generation, revision }));
     }
 
-    fn synced(&mut self, node: NodeId, revision: Revision, ctx: &mut Ctx<'_>) {
+    fn finish_sync(&mut self, node: NodeId, revision: Revision, ctx: &mut Ctx<'_>) {
         let Some(proxy) = &mut self.nodes[node] else { return };
         (proxy.busy, proxy.rests_until) = (false, ctx.now + proxy.rest);
         let client = proxy.client;
         ctx.notify(Notice::Rules(node, ctx.rules.revision(node), revision));
         if ctx.cursor(client) > revision {
-            self.asks(node, ctx);
+            self.request_sync(node, ctx);
         }
     }
 
@@ -174,7 +174,7 @@ impl Proxies {
         proxy.busy = true;
         proxy.generation += 1;
         proxy.syncs += 1;
-        (proxy.gate, proxy.rest) = gate(version, ctx);
+        (proxy.gate, proxy.rest) = sync_rate_limit(version, ctx);
         let mut draw = ctx.draw(Purpose::ProxySync, proxy.name, u64::from(proxy.syncs));
         let wait = ctx.spec.timings.proxy_start.sample(&mut draw);
         let generation = proxy.generation;
@@ -194,7 +194,7 @@ impl Proxies {
 /// Returns a version's sync rate limiter and its minimum pause after a sync. Source: kube-proxy
 /// `BoundedFrequencyRunner` (`minSyncPeriod`, burst); from 1.34 `pkg/proxy/runner`, which measures the interval from
 /// the end of a sync.
-fn gate(version: Version, ctx: &Ctx<'_>) -> (Bucket, Span) {
+fn sync_rate_limit(version: Version, ctx: &Ctx<'_>) -> (Bucket, Span) {
     let behaviour = Behaviour::of(version);
     let gap = ctx.spec.timings.proxy_min_sync.unwrap_or(behaviour.proxy_min_sync);
     match behaviour.proxy_burst {
@@ -210,7 +210,7 @@ mod tests {
     use crate::world::tables::watch::Watches;
     use crate::world::testkit::{FakeCluster, small_spec};
 
-    fn fake() -> (FakeCluster, Proxies, NodeId) {
+    fn cluster_with_proxy() -> (FakeCluster, Proxies, NodeId) {
         let mut fake = FakeCluster::new(small_spec(), 1);
         let mut watches = Watches::default();
         let client = watches.add(Revision(1));
@@ -224,7 +224,7 @@ mod tests {
     }
 
     /// Runs the proxy's own events until none is left; returns when each sync was done.
-    fn run(fake: &mut FakeCluster, proxies: &mut Proxies) -> Vec<Time> {
+    fn run_syncs(fake: &mut FakeCluster, proxies: &mut Proxies) -> Vec<Time> {
         let mut done = Vec::new();
         while let Some(popped) = fake.out.queue.pop() {
             fake.now = popped.at;
@@ -243,14 +243,14 @@ mod tests {
     /// Source: kube-proxy `minSyncPeriod` 1 s since 1.20 with a burst of 2 (`pkg/util/async`).
     #[test]
     fn from_1_20_two_syncs_pass_at_once_and_then_one_a_second() {
-        let (mut fake, mut proxies, node) = fake();
+        let (mut fake, mut proxies, node) = cluster_with_proxy();
         proxies.begin(node, Version::new(1, 20, 2), &mut fake.ctx());
         fake.out.notices.clear();
         fake.now = Time::ZERO + Span::secs(100);
         let mut done = Vec::new();
         for _ in 0..4 {
             proxies.heard(node, &mut fake.ctx());
-            done.extend(run(&mut fake, &mut proxies));
+            done.extend(run_syncs(&mut fake, &mut proxies));
         }
         let after: Vec<u64> =
             done.iter().map(|at| at.since(Time::ZERO + Span::secs(100)).as_nanos() / 1_000_000).collect();
@@ -260,12 +260,12 @@ mod tests {
     /// Source: kubernetes PR 92836 made the minimum 1 s; it was 0 before.
     #[test]
     fn before_1_20_every_change_is_synced_at_once() {
-        let (mut fake, mut proxies, node) = fake();
+        let (mut fake, mut proxies, node) = cluster_with_proxy();
         proxies.begin(node, Version::new(1, 19, 0), &mut fake.ctx());
         fake.out.notices.clear();
         for _ in 0..5 {
             proxies.heard(node, &mut fake.ctx());
         }
-        assert_eq!(run(&mut fake, &mut proxies), [Time::ZERO + Span::millis(50)]);
+        assert_eq!(run_syncs(&mut fake, &mut proxies), [Time::ZERO + Span::millis(50)]);
     }
 }

@@ -34,7 +34,7 @@ pub enum RouterEvent {
 }
 
 #[derive(Clone, Debug)]
-struct Router {
+struct IngressController {
     name: Name,
     app: AppId,
     client: ClientId,
@@ -53,7 +53,7 @@ struct Router {
 /// All ingress controllers.
 #[derive(Clone, Debug, Default)]
 pub struct Routers {
-    pods: BTreeMap<PodId, Router>,
+    pods: BTreeMap<PodId, IngressController>,
 }
 
 impl Routers {
@@ -64,7 +64,7 @@ impl Routers {
 
     /// Adds a pod's ingress controller without starting it.
     pub fn add(&mut self, pod: PodId, name: Name, app: AppId, client: ClientId) {
-        let router = Router {
+        let router = IngressController {
             name,
             app,
             client,
@@ -83,7 +83,7 @@ impl Routers {
     pub fn begin(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(router) = self.pods.get_mut(&pod) else { return };
         router.running = true;
-        router.gate = gate(router.app, ctx);
+        router.gate = sync_rate_limiter(router.app, ctx);
         router.follows = ctx.store.revision();
     }
 
@@ -93,7 +93,7 @@ impl Routers {
         router.running = true;
         router.busy = false;
         router.generation += 1;
-        router.gate = gate(router.app, ctx);
+        router.gate = sync_rate_limiter(router.app, ctx);
         let before = std::mem::replace(&mut router.follows, Revision(0));
         if before != Revision(0) {
             ctx.notify(Notice::Routes(pod, before, Revision(0)));
@@ -112,34 +112,38 @@ impl Routers {
     /// Handles EndpointSlice or route changes from a pod's watch by requesting a sync, unless one is pending.
     pub fn heard(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         if self.pods.get(&pod).is_some_and(|router| router.running && !router.busy) {
-            self.asks(pod, ctx);
+            self.request_sync(pod, ctx);
         }
     }
 
     /// Handles an ingress controller event.
     pub fn step(&mut self, event: RouterEvent, ctx: &mut Ctx<'_>) {
         match event {
-            RouterEvent::Syncs { pod, generation } if self.is_current(pod, generation) => self.syncs(pod, ctx),
-            RouterEvent::Synced { pod, generation } if self.is_current(pod, generation) => self.synced(pod, ctx),
+            RouterEvent::Syncs { pod, generation } if self.is_current_generation(pod, generation) => {
+                self.start_sync(pod, ctx)
+            }
+            RouterEvent::Synced { pod, generation } if self.is_current_generation(pod, generation) => {
+                self.finish_sync(pod, ctx)
+            }
             RouterEvent::Syncs { .. } | RouterEvent::Synced { .. } => {}
         }
     }
 
-    fn is_current(&self, pod: PodId, generation: u32) -> bool {
+    fn is_current_generation(&self, pod: PodId, generation: u32) -> bool {
         self.pods.get(&pod).is_some_and(|router| router.running && router.generation == generation)
     }
 
-    fn asks(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    fn request_sync(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(router) = self.pods.get_mut(&pod) else { return };
         router.busy = true;
         let (start, generation) = (router.gate.take(1, ctx.now), router.generation);
         match start <= ctx.now {
-            true => self.syncs(pod, ctx),
+            true => self.start_sync(pod, ctx),
             false => ctx.at(start, Event::Router(RouterEvent::Syncs { pod, generation })),
         }
     }
 
-    fn syncs(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    fn start_sync(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(router) = self.pods.get_mut(&pod) else { return };
         let Some(spec) = &ctx.spec.apps[router.app].router else { return };
         router.syncs += 1;
@@ -149,7 +153,7 @@ impl Routers {
         ctx.after(lasts, Event::Router(RouterEvent::Synced { pod, generation }));
     }
 
-    fn synced(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    fn finish_sync(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(router) = self.pods.get_mut(&pod) else { return };
         router.busy = false;
         let revision = router.given;
@@ -157,11 +161,11 @@ impl Routers {
         let client = router.client;
         ctx.notify(Notice::Routes(pod, before, revision));
         if ctx.cursor(client) > revision {
-            self.asks(pod, ctx);
+            self.request_sync(pod, ctx);
         }
     }
 }
 
-fn gate(app: AppId, ctx: &Ctx<'_>) -> Bucket {
+fn sync_rate_limiter(app: AppId, ctx: &Ctx<'_>) -> Bucket {
     ctx.spec.apps[app].router.as_ref().map_or(Bucket::new(0, 0), |spec| Bucket::every(spec.sync_gap, 1))
 }

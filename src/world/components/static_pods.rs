@@ -14,9 +14,9 @@ use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
 
 /// Period of the PLEG's relist. Source: `pkg/kubelet/kubelet.go` plegRelistPeriod.
-const RELIST: Span = Span::secs(1);
+const PLEG_RELIST_PERIOD: Span = Span::secs(1);
 /// Grace period of a static pod whose manifest sets none. Source: API default `terminationGracePeriodSeconds`.
-const GRACE: Span = Span::secs(30);
+const DEFAULT_GRACE_PERIOD: Span = Span::secs(30);
 
 /// A kubelet action on a control-plane static pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -121,7 +121,7 @@ impl StaticPods {
         manifest.swaps += 1;
         let event = StaticPodEvent { master, process, turn: SwapTurn::Stops, swap: manifest.swaps };
         let hears = ctx.spec.timings.pod_worker;
-        let after = hears.sample(&mut ctx.draw(Purpose::PodWorker, name(master, process), u64::from(event.swap)));
+        let after = hears.sample(&mut ctx.draw(Purpose::PodWorker, rng_name(master, process), u64::from(event.swap)));
         ctx.after(after, Event::StaticPod(event));
     }
 
@@ -134,17 +134,17 @@ impl StaticPods {
         match turn {
             SwapTurn::Stops => {
                 ctx.notify(Notice::StaticPod(StaticPodNotice::Stops(master, process)));
-                ctx.after(RELIST, Event::StaticPod(StaticPodEvent { turn: SwapTurn::Looks(1), ..event }));
+                ctx.after(PLEG_RELIST_PERIOD, Event::StaticPod(StaticPodEvent { turn: SwapTurn::Looks(1), ..event }));
             }
             SwapTurn::Looks(relists) if runs => {
-                if RELIST * u64::from(relists) >= GRACE {
+                if PLEG_RELIST_PERIOD * u64::from(relists) >= DEFAULT_GRACE_PERIOD {
                     ctx.notify(Notice::StaticPod(StaticPodNotice::Killed(master, process)));
                 }
                 let turn = SwapTurn::Looks(relists.saturating_add(1));
-                ctx.after(RELIST, Event::StaticPod(StaticPodEvent { turn, ..event }));
+                ctx.after(PLEG_RELIST_PERIOD, Event::StaticPod(StaticPodEvent { turn, ..event }));
             }
             SwapTurn::Looks(_) => {
-                let mut draw = ctx.draw(Purpose::ContainerStart, name(master, process), u64::from(swap));
+                let mut draw = ctx.draw(Purpose::ContainerStart, rng_name(master, process), u64::from(swap));
                 let (sandbox, start) = (ctx.spec.timings.sandbox, ctx.spec.timings.container_start);
                 let after = sandbox.sample(&mut draw) + start.sample(&mut draw);
                 ctx.after(after, Event::StaticPod(StaticPodEvent { turn: SwapTurn::Starts, ..event }));
@@ -154,6 +154,6 @@ impl StaticPods {
     }
 }
 
-fn name(master: MasterId, process: MasterProcess) -> Name {
+fn rng_name(master: MasterId, process: MasterProcess) -> Name {
     Name::new("static-pod").part(u64::from(master.0)).part(process as u64)
 }

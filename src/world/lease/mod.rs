@@ -20,7 +20,7 @@ use crate::world::messages::event::Event;
 use crate::world::messages::fact::Fact;
 use crate::world::purpose::Purpose;
 use crate::world::store::{Change, Component, LeaseObject, Revision};
-use polls::{Found, Polls};
+use polls::{PollCursor, PollSchedule};
 
 /// Initial CrashLoopBackOff delay, which doubles with each further exit. Source: kubelet `pkg/kubelet/kubelet.go`
 /// `backOffPeriod`; the first restart is immediate (`doBackOff`).
@@ -29,10 +29,10 @@ const CRASH_BACKOFF: Span = Span::secs(10);
 const CRASH_BACKOFF_MAX: Span = Span::secs(300);
 /// Time without an exit after which the CrashLoopBackOff delay resets: twice the maximum delay. Source: client-go
 /// `util/flowcontrol`.
-const CRASH_FORGIVEN: Span = Span::secs(600);
+const CRASH_BACKOFF_RESET: Span = Span::secs(600);
 
 /// The speed of a clock without drift, as a percentage of real time.
-const EXACT: u32 = 100;
+const NORMAL_CLOCK_SPEED: u32 = 100;
 
 /// An internal event of a Lease-based leader election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,7 +62,7 @@ pub enum LeaseEvent {
 
 /// A change of leadership that the elected component must act on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Turn {
+pub(crate) enum LeadershipChange {
     /// The process on this control-plane node has become the leader.
     Leads(MasterId),
     /// The leader process on this control-plane node has exited.
@@ -72,7 +72,7 @@ pub(crate) enum Turn {
 /// A leader's Lease renewal schedule: renewals occur at `phase + k * retry`, except strictly between `before` and
 /// `from`.
 #[derive(Clone, Copy, Debug)]
-struct Term {
+struct RenewalSchedule {
     phase: Time,
     from: Time,
     before: Time,
@@ -80,7 +80,7 @@ struct Term {
     stopped: Option<Time>,
 }
 
-impl Term {
+impl RenewalSchedule {
     fn last_renewal(&self, now: Time, retry: Span) -> Time {
         let tick = now.last_tick(self.phase, retry).filter(|tick| *tick >= self.from);
         self.stopped.unwrap_or(tick.unwrap_or(self.before))
@@ -90,7 +90,7 @@ impl Term {
 /// A standby's latest observation of the Lease: its revision (`record`), its renew time (`renewal`), and when the
 /// standby first saw that state (`at`).
 #[derive(Clone, Copy, Debug)]
-struct Seen {
+struct LeaseObservation {
     record: Revision,
     renewal: Time,
     at: Time,
@@ -108,8 +108,8 @@ struct Candidate {
     served_since: Time,
     started: Option<Time>,
     alarm: u32,
-    seen: Option<Seen>,
-    term: Option<Term>,
+    seen: Option<LeaseObservation>,
+    term: Option<RenewalSchedule>,
     acquiring: bool,
     /// Number of consecutive exits caused by a missed renew deadline. Determines the restart back-off.
     exits: u32,
@@ -117,13 +117,13 @@ struct Candidate {
     /// The speed of the process's clock, as a percentage of real time.
     pace: u32,
     /// The most recently computed poll, cached to speed up the search for later ones.
-    polled: Option<Found>,
+    polled: Option<PollCursor>,
 }
 
 /// The election's view of the Lease: the revision at which it was acquired (`since`), the leader that is renewing it,
 /// and the last renew time (`renewed`) if none is.
 #[derive(Clone, Copy, Debug)]
-struct Record {
+struct LeaseRecord {
     since: Revision,
     renewing: Option<MasterId>,
     renewed: Time,
@@ -133,11 +133,11 @@ struct Record {
 
 impl Candidate {
     /// Converts a duration on this process's possibly drifting clock into real time.
-    fn measures(&self, span: Span) -> Span {
-        if self.pace == EXACT { span } else { span * u64::from(EXACT) / u64::from(self.pace) }
+    fn real_duration(&self, span: Span) -> Span {
+        if self.pace == NORMAL_CLOCK_SPEED { span } else { span * u64::from(NORMAL_CLOCK_SPEED) / u64::from(self.pace) }
     }
     /// Creates the candidate for control-plane node `slot`, with its process not running.
-    fn absent(component: Component, slot: usize) -> Candidate {
+    fn stopped(component: Component, slot: usize) -> Candidate {
         let process = Name::new(match component {
             Component::ControllerManager => "kube-controller-manager",
             Component::Scheduler => "kube-scheduler",
@@ -157,7 +157,7 @@ impl Candidate {
             acquiring: false,
             exits: 0,
             last_exit: Time::ZERO,
-            pace: EXACT,
+            pace: NORMAL_CLOCK_SPEED,
         }
     }
 }
@@ -168,7 +168,7 @@ pub(crate) struct Election {
     component: Component,
     clients: Vec<ClientId>,
     candidates: IdVec<MasterId, Candidate>,
-    record: Record,
+    record: LeaseRecord,
     /// Whether every poll is scheduled as an event. Tests set this to check that skipping polls does not change
     /// results.
     eager: bool,
@@ -177,20 +177,20 @@ pub(crate) struct Election {
 impl Election {
     /// Creates an election with one stopped candidate for each API client in `clients`, one per control-plane node.
     pub(crate) fn new(component: Component, clients: Vec<ClientId>) -> Election {
-        let candidates = (0..clients.len()).map(|slot| Candidate::absent(component, slot)).collect();
-        let record = Record { since: Revision(0), renewing: None, renewed: Time::ZERO, releasing: false };
+        let candidates = (0..clients.len()).map(|slot| Candidate::stopped(component, slot)).collect();
+        let record = LeaseRecord { since: Revision(0), renewing: None, renewed: Time::ZERO, releasing: false };
         Election { component, clients, candidates, record, eager: false }
     }
 
     /// Adds a stopped candidate for a new control-plane node.
-    pub(crate) fn add(&mut self, client: ClientId) {
-        self.candidates.push(Candidate::absent(self.component, self.clients.len()));
+    pub(crate) fn add_candidate(&mut self, client: ClientId) {
+        self.candidates.push(Candidate::stopped(self.component, self.clients.len()));
         self.clients.push(client);
     }
 
     /// Sets up the steady state at the start of a run: all candidates are running as incarnation 0, and `leader` is
     /// renewing the Lease, which it must already hold in the store.
-    pub(crate) fn begin(&mut self, leader: MasterId, ctx: &mut Ctx<'_>) {
+    pub(crate) fn init_with_leader(&mut self, leader: MasterId, ctx: &mut Ctx<'_>) {
         let retry = ctx.spec.control_plane.controllers.retry_period;
         for candidate in self.candidates.iter_mut() {
             candidate.running = true;
@@ -198,15 +198,15 @@ impl Election {
         }
         let phase = ctx.draw(Purpose::Phase, self.candidates[leader].name, 0).span_below(retry);
         let phase = Time::ZERO + phase;
-        self.candidates[leader].term = Some(Term { phase, from: phase, before: Time::ZERO, stopped: None });
+        self.candidates[leader].term = Some(RenewalSchedule { phase, from: phase, before: Time::ZERO, stopped: None });
         let since = ctx.store.lease(self.component).1;
-        self.record = Record { since, renewing: Some(leader), renewed: Time::ZERO, releasing: false };
-        self.arm_followers(ctx);
+        self.record = LeaseRecord { since, renewing: Some(leader), renewed: Time::ZERO, releasing: false };
+        self.schedule_standby_polls(ctx);
     }
 
     /// Sets the speed of this node's clock as a percentage of real time (at least 1). Timers that are already scheduled
     /// are not affected.
-    pub(crate) fn set_pace(&mut self, master: MasterId, pace: u32) {
+    pub(crate) fn set_clock_speed(&mut self, master: MasterId, pace: u32) {
         self.candidates[master].pace = pace.max(1);
     }
 
@@ -216,7 +216,7 @@ impl Election {
     }
     /// Returns whether the process on this control-plane node is acting as leader.
     #[cfg(test)]
-    pub(crate) fn leads(&self, master: MasterId) -> bool {
+    pub(crate) fn is_leader(&self, master: MasterId) -> bool {
         self.candidates[master].term.is_some()
     }
     /// Returns whether the process on this control-plane node is running.
@@ -232,7 +232,7 @@ impl Election {
         self.candidates[master].version
     }
     /// Returns the stable name of this node's process, which differs for each restart.
-    pub(crate) fn name(&self, master: MasterId) -> Name {
+    pub(crate) fn rng_name(&self, master: MasterId) -> Name {
         let candidate = &self.candidates[master];
         candidate.name.part(u64::from(candidate.incarnation))
     }
@@ -248,12 +248,12 @@ impl Election {
         candidate.version = version;
         candidate.started = Some(ctx.now);
         candidate.seen = None;
-        self.arm(master, ctx.now, ctx);
+        self.schedule_poll(master, ctx.now, ctx);
     }
 
     /// Stops the process with a signal; it stays down until [`Election::start`]. On SIGTERM, a leading kube-scheduler
     /// releases the Lease if its version supports that.
-    pub(crate) fn signal(&mut self, master: MasterId, signal: Signal, ctx: &mut Ctx<'_>) -> Option<Turn> {
+    pub(crate) fn signal(&mut self, master: MasterId, signal: Signal, ctx: &mut Ctx<'_>) -> Option<LeadershipChange> {
         let candidate = &mut self.candidates[master];
         candidate.alarm += 1;
         if !candidate.running {
@@ -268,35 +268,37 @@ impl Election {
             ctx.write(self.clients[master.index()], change, Reply::Never);
             self.record.releasing = true;
         }
-        self.stop(master, ctx)
+        self.stop_process(master, ctx)
     }
 
     /// Sets whether the process's API writes can succeed, and stops or resumes its Lease renewals or polls accordingly.
-    pub(crate) fn served(&mut self, master: MasterId, served: bool, ctx: &mut Ctx<'_>) {
+    pub(crate) fn set_api_access(&mut self, master: MasterId, served: bool, ctx: &mut Ctx<'_>) {
         if self.candidates[master].served == served {
             return;
         }
         if !served {
-            self.observe(master, ctx);
+            self.record_observation(master, ctx);
         }
         self.candidates[master].served = served;
         if served {
             self.candidates[master].served_since = ctx.now;
         }
         match (self.candidates[master].term, served) {
-            (Some(_), false) => self.renewals_stop(master, ctx),
-            (Some(term), true) => self.renewals_resume(master, term, ctx),
-            (None, _) => self.arm(master, ctx.now, ctx),
+            (Some(_), false) => self.stop_renewals(master, ctx),
+            (Some(term), true) => self.resume_renewals(master, term, ctx),
+            (None, _) => self.schedule_poll(master, ctx.now, ctx),
         }
     }
 
     /// Handles one election event and returns the resulting change of leadership, if any.
-    pub(crate) fn step(&mut self, event: LeaseEvent, ctx: &mut Ctx<'_>) -> Option<Turn> {
+    pub(crate) fn handle_event(&mut self, event: LeaseEvent, ctx: &mut Ctx<'_>) -> Option<LeadershipChange> {
         match event {
-            LeaseEvent::Poll { master, alarm } if self.candidates[master].alarm == alarm => self.poll(master, ctx),
+            LeaseEvent::Poll { master, alarm } if self.candidates[master].alarm == alarm => {
+                self.poll_lease(master, ctx)
+            }
             LeaseEvent::Expires { master, alarm } if self.candidates[master].alarm == alarm => {
-                let turn = self.stop(master, ctx);
-                self.come_back(master, ctx);
+                let turn = self.stop_process(master, ctx);
+                self.schedule_restart(master, ctx);
                 turn
             }
             LeaseEvent::Returns { master, alarm } if self.candidates[master].alarm == alarm => {
@@ -308,37 +310,42 @@ impl Election {
     }
 
     /// Handles the API server's response to the current process's attempt to acquire the Lease.
-    pub(crate) fn answer(&mut self, master: MasterId, result: Outcome, ctx: &mut Ctx<'_>) -> Option<Turn> {
+    pub(crate) fn on_acquire_response(
+        &mut self,
+        master: MasterId,
+        result: Outcome,
+        ctx: &mut Ctx<'_>,
+    ) -> Option<LeadershipChange> {
         let candidate = &mut self.candidates[master];
         if !candidate.acquiring {
             return None;
         }
         candidate.acquiring = false;
         if result.is_ok() {
-            return self.lead(master, ctx);
+            return self.become_leader(master, ctx);
         }
-        self.arm(master, ctx.now + Span::nanos(1), ctx);
+        self.schedule_poll(master, ctx.now + Span::nanos(1), ctx);
         None
     }
 
-    fn poll(&mut self, master: MasterId, ctx: &mut Ctx<'_>) -> Option<Turn> {
+    fn poll_lease(&mut self, master: MasterId, ctx: &mut Ctx<'_>) -> Option<LeadershipChange> {
         let later = ctx.now + Span::nanos(1);
         let (lease, since) = ctx.store.lease(self.component);
         if lease.holder == Some((master, self.candidates[master].incarnation)) {
-            return self.lead(master, ctx);
+            return self.become_leader(master, ctx);
         }
-        self.observe(master, ctx);
-        let duration = self.candidates[master].measures(ctx.spec.control_plane.controllers.lease_duration);
+        self.record_observation(master, ctx);
+        let duration = self.candidates[master].real_duration(ctx.spec.control_plane.controllers.lease_duration);
         let stale = self.candidates[master].seen.is_some_and(|seen| ctx.now >= seen.at + duration);
         if stale || self.is_released(lease, since) {
             let candidate = &mut self.candidates[master];
             candidate.acquiring = true;
             let holder = Some((master, candidate.incarnation));
             let change = Change::Lease { component: self.component, holder, known: since };
-            let to = token(self.component, master, candidate.incarnation);
+            let to = lease_reply_to(self.component, master, candidate.incarnation);
             ctx.write(self.clients[master.index()], change, Reply::Always(to));
         } else {
-            self.arm(master, later, ctx);
+            self.schedule_poll(master, later, ctx);
         }
         None
     }
@@ -349,25 +356,25 @@ impl Election {
         lease.holder.is_none() && since != self.record.since
     }
 
-    fn lead(&mut self, master: MasterId, ctx: &mut Ctx<'_>) -> Option<Turn> {
+    fn become_leader(&mut self, master: MasterId, ctx: &mut Ctx<'_>) -> Option<LeadershipChange> {
         let now = ctx.now;
         let since = ctx.store.lease(self.component).1;
         let candidate = &mut self.candidates[master];
         candidate.alarm += 1;
         candidate.acquiring = false;
         candidate.seen = None;
-        candidate.term = Some(Term { phase: now, from: now, before: now, stopped: None });
-        self.record = Record { since, renewing: Some(master), renewed: now, releasing: false };
+        candidate.term = Some(RenewalSchedule { phase: now, from: now, before: now, stopped: None });
+        self.record = LeaseRecord { since, renewing: Some(master), renewed: now, releasing: false };
         ctx.note(Fact::LeaseTaken { component: self.component, master });
         ctx.notify(Notice::Leads(self.component, master, true));
-        self.arm_followers(ctx);
+        self.schedule_standby_polls(ctx);
         if !self.candidates[master].served {
-            self.renewals_stop(master, ctx);
+            self.stop_renewals(master, ctx);
         }
-        Some(Turn::Leads(master))
+        Some(LeadershipChange::Leads(master))
     }
 
-    fn stop(&mut self, master: MasterId, ctx: &mut Ctx<'_>) -> Option<Turn> {
+    fn stop_process(&mut self, master: MasterId, ctx: &mut Ctx<'_>) -> Option<LeadershipChange> {
         let retry = ctx.spec.control_plane.controllers.retry_period;
         let candidate = &mut self.candidates[master];
         candidate.running = false;
@@ -380,13 +387,13 @@ impl Election {
         }
         ctx.note(Fact::LeaseLost { component: self.component, master });
         ctx.notify(Notice::Leads(self.component, master, false));
-        self.arm_followers(ctx);
-        Some(Turn::Yields(master))
+        self.schedule_standby_polls(ctx);
+        Some(LeadershipChange::Yields(master))
     }
 
     /// Marks the leader's renewals as failing and schedules its exit. The renew deadline starts at the first failed
     /// attempt, one retry period after the last renewal.
-    fn renewals_stop(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
+    fn stop_renewals(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
         let asked = &ctx.spec.control_plane.controllers;
         let (retry, deadline) = (asked.retry_period, asked.renew_deadline);
         let candidate = &mut self.candidates[master];
@@ -398,39 +405,39 @@ impl Election {
         term.stopped = Some(last);
         candidate.alarm += 1;
         let expires = LeaseEvent::Expires { master, alarm: candidate.alarm };
-        let deadline = candidate.measures(deadline);
-        ctx.at(last + retry + deadline, event(self.component, expires));
+        let deadline = candidate.real_duration(deadline);
+        ctx.at(last + retry + deadline, wrap_event(self.component, expires));
         if self.record.renewing == Some(master) {
             self.record.renewing = None;
             self.record.renewed = last;
-            self.arm_followers(ctx);
+            self.schedule_standby_polls(ctx);
         }
     }
 
     /// Resumes a leader's renewals after an API outage, if its next attempt is before the renew deadline and it still
     /// holds the Lease.
-    fn renewals_resume(&mut self, master: MasterId, term: Term, ctx: &mut Ctx<'_>) {
+    fn resume_renewals(&mut self, master: MasterId, term: RenewalSchedule, ctx: &mut Ctx<'_>) {
         let asked = &ctx.spec.control_plane.controllers;
         let (retry, deadline) = (asked.retry_period, asked.renew_deadline);
         let Some(last) = term.stopped else { return };
         let next = ctx.now.max(last + retry).next_tick(term.phase, retry);
-        let deadline = self.candidates[master].measures(deadline);
+        let deadline = self.candidates[master].real_duration(deadline);
         let mine = self.record.since == ctx.store.lease(self.component).1;
         if !mine || next >= last + retry + deadline {
             return;
         }
         let candidate = &mut self.candidates[master];
         candidate.alarm += 1;
-        candidate.term = Some(Term { phase: term.phase, from: next, before: last, stopped: None });
+        candidate.term = Some(RenewalSchedule { phase: term.phase, from: next, before: last, stopped: None });
         self.record.renewing = Some(master);
-        self.arm_followers(ctx);
+        self.schedule_standby_polls(ctx);
     }
 
-    fn come_back(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
+    fn schedule_restart(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
         let Some(restart) = ctx.spec.control_plane.controllers.restart else { return };
-        let name = self.name(master);
+        let name = self.rng_name(master);
         let candidate = &mut self.candidates[master];
-        if candidate.exits > 0 && ctx.now.since(candidate.last_exit) > CRASH_FORGIVEN {
+        if candidate.exits > 0 && ctx.now.since(candidate.last_exit) > CRASH_BACKOFF_RESET {
             candidate.exits = 0;
         }
         let backoff = crash_backoff(candidate.exits);
@@ -438,21 +445,21 @@ impl Election {
         candidate.last_exit = ctx.now;
         let wait = backoff + restart.sample(&mut ctx.draw(Purpose::ProcessStart, name, 0));
         let returns = LeaseEvent::Returns { master, alarm: candidate.alarm };
-        ctx.after(wait, event(self.component, returns));
+        ctx.after(wait, wrap_event(self.component, returns));
     }
 
-    fn arm_followers(&mut self, ctx: &mut Ctx<'_>) {
+    fn schedule_standby_polls(&mut self, ctx: &mut Ctx<'_>) {
         for master in self.candidates.ids() {
             let candidate = &self.candidates[master];
             if candidate.running && candidate.term.is_none() {
-                self.arm(master, ctx.now, ctx);
+                self.schedule_poll(master, ctx.now, ctx);
             }
         }
     }
 
     /// Schedules the first poll at or after `from` at which a standby could acquire the Lease. No poll is needed for a
     /// leader, for a candidate that is already acquiring the Lease, or while the leader keeps renewing.
-    fn arm(&mut self, master: MasterId, from: Time, ctx: &mut Ctx<'_>) {
+    fn schedule_poll(&mut self, master: MasterId, from: Time, ctx: &mut Ctx<'_>) {
         let candidate = &mut self.candidates[master];
         if candidate.term.is_some() || candidate.acquiring {
             return;
@@ -470,19 +477,19 @@ impl Election {
         let candidate = self.candidates[master];
         let own = lease.holder == Some((master, candidate.incarnation));
         let at = if self.eager || self.record.releasing || own || self.is_released(lease, since) {
-            candidate.poll(from, ctx).at
+            candidate.next_poll(from, ctx).at
         } else if self.record.renewing.is_some() {
             return;
         } else {
-            let observed = self.observation(master, ctx).at;
-            let duration = candidate.measures(ctx.spec.control_plane.controllers.lease_duration);
-            self.candidates[master].poll(from.max(observed + duration), ctx).at
+            let observed = self.current_observation(master, ctx).at;
+            let duration = candidate.real_duration(ctx.spec.control_plane.controllers.lease_duration);
+            self.candidates[master].next_poll(from.max(observed + duration), ctx).at
         };
-        ctx.at(at, event(self.component, LeaseEvent::Poll { master, alarm: candidate.alarm }));
+        ctx.at(at, wrap_event(self.component, LeaseEvent::Poll { master, alarm: candidate.alarm }));
     }
 
     /// Returns the Lease's current state and when this standby first saw it, or will see it if the API stays available.
-    fn observation(&mut self, master: MasterId, ctx: &Ctx<'_>) -> Seen {
+    fn current_observation(&mut self, master: MasterId, ctx: &Ctx<'_>) -> LeaseObservation {
         let retry = ctx.spec.control_plane.controllers.retry_period;
         let candidate = &self.candidates[master];
         let record = ctx.store.lease(self.component).1;
@@ -498,18 +505,18 @@ impl Election {
         match candidate.seen {
             Some(seen) if seen.record == record && (seen.renewal >= renewal || record != self.record.since) => seen,
             Some(_) | None => {
-                let found = candidate.poll(renewal.max(candidate.served_since), ctx);
+                let found = candidate.next_poll(renewal.max(candidate.served_since), ctx);
                 self.candidates[master].polled = Some(found);
-                Seen { record, renewal, at: found.at }
+                LeaseObservation { record, renewal, at: found.at }
             }
         }
     }
 
     /// Records the Lease state that a running standby with API access has observed by now.
-    fn observe(&mut self, master: MasterId, ctx: &Ctx<'_>) {
+    fn record_observation(&mut self, master: MasterId, ctx: &Ctx<'_>) {
         let candidate = &self.candidates[master];
         if candidate.running && candidate.served && candidate.term.is_none() {
-            let seen = self.observation(master, ctx);
+            let seen = self.current_observation(master, ctx);
             if seen.at <= ctx.now {
                 self.candidates[master].seen = Some(seen);
             }
@@ -519,8 +526,12 @@ impl Election {
 
 impl Candidate {
     /// Returns this candidate's first poll of the Lease at or after `from`.
-    fn poll(&self, from: Time, ctx: &Ctx<'_>) -> Found {
-        Polls { name: self.name.part(u64::from(self.incarnation)), first: self.started }.next(from, self.polled, ctx)
+    fn next_poll(&self, from: Time, ctx: &Ctx<'_>) -> PollCursor {
+        PollSchedule { name: self.name.part(u64::from(self.incarnation)), first: self.started }.next_poll(
+            from,
+            self.polled,
+            ctx,
+        )
     }
 }
 
@@ -532,7 +543,7 @@ fn crash_backoff(before: u32) -> Span {
     }
 }
 
-fn event(component: Component, event: LeaseEvent) -> Event {
+fn wrap_event(component: Component, event: LeaseEvent) -> Event {
     match component {
         Component::ControllerManager => Event::Controllers(ControllersEvent::Lease(event)),
         Component::Scheduler => Event::Scheduler(SchedulerEvent::Lease(event)),
@@ -546,19 +557,19 @@ const INCARNATION_MASK: u32 = 31;
 
 /// Packs the reply token that matches an API response to a write by a leader-elected process. It holds `kind` (below
 /// 16; 0 is the election's own Lease write), the incarnation modulo 32, and an object index below 8 million.
-pub(crate) fn pack(kind: u32, incarnation: u32, index: usize) -> u32 {
+pub(crate) fn pack_token(kind: u32, incarnation: u32, index: usize) -> u32 {
     debug_assert!(index < 1 << INCARNATION_SHIFT, "too many Lease objects: the index does not fit in its bit field");
     kind << KIND_SHIFT | (incarnation & INCARNATION_MASK) << INCARNATION_SHIFT | index as u32
 }
 
 /// Unpacks a reply token into the request kind, whether the request came from `incarnation`, and the object index.
-pub(crate) fn unpack(token: u32, incarnation: u32) -> (u32, bool, usize) {
+pub(crate) fn unpack_token(token: u32, incarnation: u32) -> (u32, bool, usize) {
     let same = token >> INCARNATION_SHIFT & INCARNATION_MASK == incarnation & INCARNATION_MASK;
     (token >> KIND_SHIFT, same, (token & ((1 << INCARNATION_SHIFT) - 1)) as usize)
 }
 
-fn token(component: Component, master: MasterId, incarnation: u32) -> ReplyTo {
-    let token = pack(0, incarnation, 0);
+fn lease_reply_to(component: Component, master: MasterId, incarnation: u32) -> ReplyTo {
+    let token = pack_token(0, incarnation, 0);
     match component {
         Component::ControllerManager => ReplyTo::Controllers { master, token },
         Component::Scheduler => ReplyTo::Scheduler { master, token },

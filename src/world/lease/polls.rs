@@ -7,7 +7,7 @@ use crate::world::purpose::Purpose;
 
 /// The poll sequence restarts from a keyed random offset at every multiple of this interval, so finding a poll replays
 /// at most one interval. The value is our choice: a longer interval replays more polls.
-const MARK: Span = Span::mins(10);
+const RESEED_INTERVAL: Span = Span::mins(10);
 
 /// Maximum jitter added to the poll interval, in tenths of the retry period (`JitterFactor` 1.2). Source: client-go
 /// `tools/leaderelection/leaderelection.go`.
@@ -15,7 +15,7 @@ const JITTER_TENTHS: u64 = 12;
 
 /// The Lease polling schedule of one process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Polls {
+pub(super) struct PollSchedule {
     /// The stable name that keys the process's random jitter. It differs for each restart.
     pub(super) name: Name,
     /// The time of the first poll, or `None` if the process started before the run.
@@ -24,38 +24,38 @@ pub(super) struct Polls {
 
 /// A computed poll time, with the state needed to continue the search for later polls from there.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Found {
+pub(super) struct PollCursor {
     pub(super) at: Time,
-    of: Polls,
+    of: PollSchedule,
     /// The start time of the search. `at` is the first poll at or after this time.
     from: Time,
     /// The random stream for the intervals between the following polls.
     gaps: Draw,
 }
 
-impl Polls {
+impl PollSchedule {
     /// Returns the first poll at or after `from`, continuing from the result `earlier` if possible.
-    pub(super) fn next(self, from: Time, earlier: Option<Found>, ctx: &Ctx<'_>) -> Found {
+    pub(super) fn next_poll(self, from: Time, earlier: Option<PollCursor>, ctx: &Ctx<'_>) -> PollCursor {
         let retry = ctx.spec.control_plane.controllers.retry_period;
         let jitter = retry * JITTER_TENTHS / 10;
         let from = self.first.map_or(from, |first| from.max(first));
-        let mut mark = from.nanos() / MARK.as_nanos();
+        let mut mark = from.nanos() / RESEED_INTERVAL.as_nanos();
         loop {
-            let begin = Time::ZERO + MARK * mark;
-            let end = begin + MARK;
+            let begin = Time::ZERO + RESEED_INTERVAL * mark;
+            let end = begin + RESEED_INTERVAL;
             let known =
                 earlier.filter(|found| found.of == self && found.from <= from && (begin..end).contains(&found.at));
             let mut draw = known.map_or_else(|| ctx.draw(Purpose::LeasePoll, self.name, mark), |found| found.gaps);
             let mut poll = match (known, self.first) {
                 (Some(found), _) => found.at,
                 (None, Some(first)) if first >= begin => first,
-                (None, Some(_) | None) => begin + residual(retry, jitter, &mut draw),
+                (None, Some(_) | None) => begin + sample_time_to_next_poll(retry, jitter, &mut draw),
             };
             while poll < from {
                 poll += (retry + draw.span_below(jitter)).max(Span::nanos(1));
             }
             if poll < end {
-                return Found { at: poll, of: self, from, gaps: draw };
+                return PollCursor { at: poll, of: self, from, gaps: draw };
             }
             mark += 1;
         }
@@ -65,7 +65,7 @@ impl Polls {
 /// Samples the time from a random instant until the next poll: a uniform fraction of a length-biased poll interval.
 /// Intervals are uniform on `[a, b] = [retry, retry + jitter]`, so the length-biased CDF is `(g^2 - a^2) / (b^2 -
 /// a^2)`, which is inverted here in integer arithmetic.
-fn residual(retry: Span, jitter: Span, draw: &mut Draw) -> Span {
+fn sample_time_to_next_poll(retry: Span, jitter: Span, draw: &mut Draw) -> Span {
     let (a, b) = (u128::from(retry.as_nanos()), u128::from((retry + jitter).as_nanos()));
     let share = u128::from(draw.bits() >> 32);
     let square = a * a + (((b * b - a * a) >> 32) * share);

@@ -2,14 +2,14 @@ use super::*;
 use crate::world::testkit::{FakeCluster, small_spec};
 
 /// Test harness: a leader election in a `FakeCluster` whose API server responds immediately.
-struct Play {
+struct Harness {
     fake: FakeCluster,
     election: Election,
 }
 
-impl Play {
+impl Harness {
     /// Creates an election among `masters` processes, with the last one as the leader.
-    fn new(component: Component, masters: u32, version: Version, eager: bool, seed: u64) -> Play {
+    fn new(component: Component, masters: u32, version: Version, eager: bool, seed: u64) -> Harness {
         let mut spec = small_spec();
         spec.control_plane.from = version;
         let mut fake = FakeCluster::new(spec, seed);
@@ -20,15 +20,15 @@ impl Play {
         let known = fake.store.lease(component).1;
         let opening = Change::Lease { component, holder: Some((leader, 0)), known };
         fake.store.apply(&opening, Time::ZERO).expect("the lease is free at first");
-        election.begin(leader, &mut fake.ctx());
-        Play { fake, election }
+        election.init_with_leader(leader, &mut fake.ctx());
+        Harness { fake, election }
     }
     fn leader(&self) -> MasterId {
         let mut ids = self.election.candidates.ids();
-        ids.find(|master| self.election.leads(*master)).expect("one leads")
+        ids.find(|master| self.election.is_leader(*master)).expect("one leads")
     }
-    fn served(&mut self, master: MasterId, served: bool) {
-        self.election.served(master, served, &mut self.fake.ctx());
+    fn set_api_access(&mut self, master: MasterId, served: bool) {
+        self.election.set_api_access(master, served, &mut self.fake.ctx());
     }
     fn signal(&mut self, master: MasterId, signal: Signal) {
         self.election.signal(master, signal, &mut self.fake.ctx());
@@ -36,7 +36,7 @@ impl Play {
     }
     /// Processes events until a candidate becomes leader, and returns it and the time. Returns `None` if none does by
     /// `end`.
-    fn until(&mut self, end: Time) -> Option<(MasterId, Time)> {
+    fn run_until_elected(&mut self, end: Time) -> Option<(MasterId, Time)> {
         while self.fake.out.queue.next_time().is_some_and(|at| at <= end) {
             let popped = self.fake.out.queue.pop().expect("one is pending");
             self.fake.now = popped.at;
@@ -45,51 +45,58 @@ impl Play {
             else {
                 continue;
             };
-            let turn = self.election.step(event, &mut self.fake.ctx());
+            let turn = self.election.handle_event(event, &mut self.fake.ctx());
             let turn = self.answer_requests().or(turn);
-            if let Some(Turn::Leads(master)) = turn {
+            if let Some(LeadershipChange::Leads(master)) = turn {
                 return Some((master, popped.at));
             }
         }
         self.fake.now = end;
         None
     }
-    fn answer_requests(&mut self) -> Option<Turn> {
+    fn answer_requests(&mut self) -> Option<LeadershipChange> {
         let mut turn = None;
         for request in std::mem::take(&mut self.fake.out.requests) {
             let result = self.fake.store.apply(&request.change, self.fake.now).map(|_| ());
             if let Reply::Always(ReplyTo::Controllers { master, .. } | ReplyTo::Scheduler { master, .. }) =
                 request.reply
             {
-                turn = self.election.answer(master, result, &mut self.fake.ctx()).or(turn);
+                turn = self.election.on_acquire_response(master, result, &mut self.fake.ctx()).or(turn);
             }
         }
         turn
     }
 }
 
-const AT: Time = Time::from_nanos(1_000_000_000_000);
-const OLD: Version = Version::new(1, 20, 2);
-const NEW: Version = Version::new(1, 22, 0);
+const FAULT_TIME: Time = Time::from_nanos(1_000_000_000_000);
+const V1_20: Version = Version::new(1, 20, 2);
+const V1_22: Version = Version::new(1, 22, 0);
 const SEEDS: u64 = 4000;
 
 /// Returns the sorted failover times, in seconds, from signalling the leader until a standby takes over, for `n` seeds.
-fn takeovers(component: Component, standbys: u32, version: Version, eager: bool, signal: Signal, n: u64) -> Vec<f64> {
+fn failover_times(
+    component: Component,
+    standbys: u32,
+    version: Version,
+    eager: bool,
+    signal: Signal,
+    n: u64,
+) -> Vec<f64> {
     let mut all: Vec<f64> = (0..n)
         .map(|seed| {
-            let mut play = Play::new(component, standbys + 1, version, eager, seed);
-            assert_eq!(play.until(AT), None);
+            let mut play = Harness::new(component, standbys + 1, version, eager, seed);
+            assert_eq!(play.run_until_elected(FAULT_TIME), None);
             let leader = play.leader();
             play.signal(leader, signal);
-            let (_, at) = play.until(AT + Span::secs(60)).expect("a standby takes over");
-            at.since(AT).as_secs_f64()
+            let (_, at) = play.run_until_elected(FAULT_TIME + Span::secs(60)).expect("a standby takes over");
+            at.since(FAULT_TIME).as_secs_f64()
         })
         .collect();
     all.sort_by(f64::total_cmp);
     all
 }
 
-fn assert_close(all: &[f64], want: [f64; 4]) {
+fn assert_mean_and_quantiles(all: &[f64], want: [f64; 4]) {
     let quantile = |p: usize| all[all.len() * p / 100];
     let mean = all.iter().sum::<f64>() / all.len() as f64;
     let got = [mean, quantile(50), quantile(90), quantile(99)];
@@ -101,27 +108,27 @@ fn assert_close(all: &[f64], want: [f64; 4]) {
 
 /// The expected mean, median, p90 and p99 come from a Monte Carlo simulation of client-go `leaderelection.go`.
 #[test]
-fn a_crashed_leader_is_followed_within_the_times_that_its_rules_give() {
-    let one = takeovers(Component::ControllerManager, 1, OLD, false, Signal::Kill, SEEDS);
-    assert_close(&one, [17.4, 17.3, 19.5, 21.1]);
+fn failover_times_after_a_leader_crash_match_client_go() {
+    let one = failover_times(Component::ControllerManager, 1, V1_20, false, Signal::Kill, SEEDS);
+    assert_mean_and_quantiles(&one, [17.4, 17.3, 19.5, 21.1]);
     assert!(one[0] >= 13.0 && one[one.len() - 1] <= 23.8, "{} to {}", one[0], one[one.len() - 1]);
-    let two = takeovers(Component::ControllerManager, 2, OLD, false, Signal::Kill, SEEDS);
-    assert_close(&two, [16.5, 16.5, 18.2, 19.6]);
+    let two = failover_times(Component::ControllerManager, 2, V1_20, false, Signal::Kill, SEEDS);
+    assert_mean_and_quantiles(&two, [16.5, 16.5, 18.2, 19.6]);
 }
 
 #[test]
 fn a_released_lease_is_taken_at_the_next_poll() {
-    let one = takeovers(Component::Scheduler, 1, NEW, false, Signal::Term, SEEDS);
-    assert_close(&one, [1.7, 1.6, 3.2, 4.0]);
-    let two = takeovers(Component::Scheduler, 2, NEW, false, Signal::Term, SEEDS);
-    assert_close(&two, [1.1, 0.9, 2.2, 3.2]);
+    let one = failover_times(Component::Scheduler, 1, V1_22, false, Signal::Term, SEEDS);
+    assert_mean_and_quantiles(&one, [1.7, 1.6, 3.2, 4.0]);
+    let two = failover_times(Component::Scheduler, 2, V1_22, false, Signal::Term, SEEDS);
+    assert_mean_and_quantiles(&two, [1.1, 0.9, 2.2, 3.2]);
 }
 
 /// Only kube-scheduler 1.22 and later releases its Lease on SIGTERM (kubernetes PR 100305).
 #[test]
-fn nobody_else_releases_at_sigterm() {
-    for (component, version) in [(Component::Scheduler, OLD), (Component::ControllerManager, NEW)] {
-        let all = takeovers(component, 1, version, false, Signal::Term, 100);
+fn only_the_scheduler_from_1_22_releases_its_lease_on_sigterm() {
+    for (component, version) in [(Component::Scheduler, V1_20), (Component::ControllerManager, V1_22)] {
+        let all = failover_times(component, 1, version, false, Signal::Term, 100);
         assert!(all[0] >= 13.0, "{component:?} {version}: {}", all[0]);
     }
 }
@@ -130,40 +137,40 @@ fn nobody_else_releases_at_sigterm() {
 /// three control-plane nodes.
 #[test]
 fn measured_failovers_lie_inside_the_simulated_range() {
-    let two = takeovers(Component::ControllerManager, 2, OLD, false, Signal::Kill, SEEDS);
+    let two = failover_times(Component::ControllerManager, 2, V1_20, false, Signal::Kill, SEEDS);
     for measured in [15.383, 17.437, 15.488, 17.408, 14.504] {
         assert!(two[0] < measured && measured < two[two.len() - 1], "{measured}");
     }
 }
 
 #[test]
-fn polls_as_events_give_the_same_takeover_times() {
+fn simulating_every_poll_gives_the_same_failover_times() {
     for (component, version, signal) in [
-        (Component::ControllerManager, OLD, Signal::Kill),
-        (Component::Scheduler, NEW, Signal::Term),
-        (Component::Scheduler, OLD, Signal::Term),
+        (Component::ControllerManager, V1_20, Signal::Kill),
+        (Component::Scheduler, V1_22, Signal::Term),
+        (Component::Scheduler, V1_20, Signal::Term),
     ] {
         for standbys in [1, 2, 4] {
-            let lazy = takeovers(component, standbys, version, false, signal, 60);
-            let eager = takeovers(component, standbys, version, true, signal, 60);
+            let lazy = failover_times(component, standbys, version, false, signal, 60);
+            let eager = failover_times(component, standbys, version, true, signal, 60);
             assert_eq!(lazy, eager);
         }
     }
 }
 
 #[test]
-fn polls_as_events_give_the_same_takeover_after_outages_of_single_followers() {
+fn simulating_every_poll_gives_the_same_failover_after_standby_outages() {
     for seed in 0..200 {
         let run = |eager: bool| {
-            let mut play = Play::new(Component::ControllerManager, 3, OLD, eager, seed);
-            play.until(AT);
-            play.served(MasterId(0), false);
-            play.until(AT + Span::secs(3));
+            let mut play = Harness::new(Component::ControllerManager, 3, V1_20, eager, seed);
+            play.run_until_elected(FAULT_TIME);
+            play.set_api_access(MasterId(0), false);
+            play.run_until_elected(FAULT_TIME + Span::secs(3));
             play.signal(MasterId(2), Signal::Kill);
-            play.until(AT + Span::millis(3000 + 50 * seed));
-            play.served(MasterId(0), true);
-            play.served(MasterId(1), false);
-            play.until(AT + Span::secs(60))
+            play.run_until_elected(FAULT_TIME + Span::millis(3000 + 50 * seed));
+            play.set_api_access(MasterId(0), true);
+            play.set_api_access(MasterId(1), false);
+            play.run_until_elected(FAULT_TIME + Span::secs(60))
         };
         let lazy = run(false);
         assert!(lazy.is_some());
@@ -172,29 +179,33 @@ fn polls_as_events_give_the_same_takeover_after_outages_of_single_followers() {
 }
 
 #[test]
-fn nothing_is_pending_while_the_leader_renews() {
-    let mut play = Play::new(Component::ControllerManager, 3, OLD, false, 7);
+fn no_event_is_scheduled_while_the_leader_renews() {
+    let mut play = Harness::new(Component::ControllerManager, 3, V1_20, false, 7);
     assert!(play.fake.out.queue.is_empty());
-    play.until(AT);
-    play.served(MasterId(2), false);
-    play.fake.now = AT + Span::secs(5);
-    play.served(MasterId(2), true);
-    assert_eq!(play.until(AT + Span::secs(100)), None, "an outage shorter than the deadline changes nothing");
+    play.run_until_elected(FAULT_TIME);
+    play.set_api_access(MasterId(2), false);
+    play.fake.now = FAULT_TIME + Span::secs(5);
+    play.set_api_access(MasterId(2), true);
+    assert_eq!(
+        play.run_until_elected(FAULT_TIME + Span::secs(100)),
+        None,
+        "an outage shorter than the deadline changes nothing"
+    );
     assert!(play.fake.out.queue.is_empty());
 }
 
 /// `leaderelection.go`, renew: the renew deadline starts at the first failed attempt, one retry period after the last
 /// renewal. When it expires, the process exits (`OnStoppedLeading` is fatal in kube-controller-manager).
 #[test]
-fn a_leader_that_cannot_renew_ends_before_anybody_may_take_over() {
+fn a_leader_that_cannot_renew_exits_before_a_standby_can_take_over() {
     for seed in 0..300 {
-        let mut play = Play::new(Component::ControllerManager, 3, OLD, false, seed);
-        play.until(AT);
-        play.served(MasterId(2), false);
-        let (master, at) = play.until(AT + Span::secs(60)).expect("a standby takes over");
+        let mut play = Harness::new(Component::ControllerManager, 3, V1_20, false, seed);
+        play.run_until_elected(FAULT_TIME);
+        play.set_api_access(MasterId(2), false);
+        let (master, at) = play.run_until_elected(FAULT_TIME + Span::secs(60)).expect("a standby takes over");
         assert_ne!(master, MasterId(2));
-        assert!(at >= AT + Span::secs(13), "{at}");
-        let leaders = play.election.candidates.ids().filter(|master| play.election.leads(*master)).count();
+        assert!(at >= FAULT_TIME + Span::secs(13), "{at}");
+        let leaders = play.election.candidates.ids().filter(|master| play.election.is_leader(*master)).count();
         assert_eq!(leaders, 1);
     }
 }
@@ -202,20 +213,20 @@ fn a_leader_that_cannot_renew_ends_before_anybody_may_take_over() {
 /// A standby that saw the last renewal before the outage takes over at its first poll afterwards. A standby that missed
 /// it sees a changed Lease and waits a full lease duration.
 #[test]
-fn after_an_outage_for_all_the_lease_is_taken_at_the_first_poll_or_a_lease_later() {
+fn after_an_api_outage_a_standby_takes_over_at_once_or_one_lease_duration_later() {
     let (mut soon, mut late) = (0, 0);
     for seed in 0..300 {
-        let mut play = Play::new(Component::ControllerManager, 3, OLD, false, seed);
-        play.until(AT);
+        let mut play = Harness::new(Component::ControllerManager, 3, V1_20, false, seed);
+        play.run_until_elected(FAULT_TIME);
         for master in 0..3 {
-            play.served(MasterId(master), false);
+            play.set_api_access(MasterId(master), false);
         }
-        assert_eq!(play.until(AT + Span::secs(120)), None);
+        assert_eq!(play.run_until_elected(FAULT_TIME + Span::secs(120)), None);
         for master in 0..3 {
-            play.served(MasterId(master), true);
+            play.set_api_access(MasterId(master), true);
         }
-        let (_, at) = play.until(AT + Span::secs(180)).expect("somebody takes over");
-        let waited = at.since(AT + Span::secs(120)).as_secs_f64();
+        let (_, at) = play.run_until_elected(FAULT_TIME + Span::secs(180)).expect("somebody takes over");
+        let waited = at.since(FAULT_TIME + Span::secs(120)).as_secs_f64();
         assert!(waited <= 4.4 || (15.0..=23.8).contains(&waited), "{waited}");
         if waited <= 4.4 { soon += 1 } else { late += 1 }
     }
@@ -225,24 +236,24 @@ fn after_an_outage_for_all_the_lease_is_taken_at_the_first_poll_or_a_lease_later
 /// The holder identity is the host name plus a new UUID, so a restarted leader must wait for its old Lease to expire.
 #[test]
 fn a_restarted_leader_waits_out_its_own_lease() {
-    let mut play = Play::new(Component::ControllerManager, 1, OLD, false, 3);
-    play.until(AT);
+    let mut play = Harness::new(Component::ControllerManager, 1, V1_20, false, 3);
+    play.run_until_elected(FAULT_TIME);
     play.signal(MasterId(0), Signal::Kill);
-    play.election.start(MasterId(0), OLD, &mut play.fake.ctx());
-    let (_, at) = play.until(AT + Span::secs(60)).expect("it leads again");
-    assert!(at >= AT + Span::secs(15), "{at}");
+    play.election.start(MasterId(0), V1_20, &mut play.fake.ctx());
+    let (_, at) = play.run_until_elected(FAULT_TIME + Span::secs(60)).expect("it leads again");
+    assert!(at >= FAULT_TIME + Span::secs(15), "{at}");
 }
 
 /// The kubelet restarts a container immediately the first time, then backs off for 10 s, doubling up to 300 s.
 #[test]
-fn a_process_that_keeps_ending_comes_back_later_each_time() {
+fn a_process_that_keeps_exiting_is_restarted_with_growing_backoff() {
     let waits: Vec<u64> = (0..8).map(|n| crash_backoff(n).as_nanos() / 1_000_000_000).collect();
     assert_eq!(waits, [0, 10, 20, 40, 80, 160, 300, 300]);
 }
 
 #[test]
-fn tokens_keep_their_parts() {
-    let token = pack(10, 33, 4_000_000);
-    assert_eq!(unpack(token, 33), (10, true, 4_000_000));
-    assert_eq!(unpack(token, 34), (10, false, 4_000_000));
+fn reply_tokens_survive_packing_and_unpacking() {
+    let token = pack_token(10, 33, 4_000_000);
+    assert_eq!(unpack_token(token, 33), (10, true, 4_000_000));
+    assert_eq!(unpack_token(token, 34), (10, false, 4_000_000));
 }

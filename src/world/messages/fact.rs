@@ -61,7 +61,7 @@ impl Loss {
     }
 
     /// What happened to a request lost this way. At most 33 characters, to fit the table of losses.
-    pub(crate) const fn meaning(self) -> &'static str {
+    pub(crate) const fn description(self) -> &'static str {
         match self {
             Loss::Refused => "pod was not listening on its port",
             Loss::Reset => "connection closed mid-request",

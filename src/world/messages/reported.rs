@@ -9,7 +9,7 @@ use crate::world::messages::membership::Membership;
 use crate::world::purpose::Purpose;
 use crate::world::spec::{ControlPlaneSpec, Keeper, Spec};
 use crate::world::store::{ApiError, NodeObject, PodObject, Store};
-use crate::world::tables::census::Census;
+use crate::world::tables::instance_index::InstanceIndex;
 use crate::world::traffic::{Served, Traffic};
 
 /// An instance (VM) as the cloud API reports it.
@@ -182,7 +182,7 @@ pub struct Reported<'a> {
     pub fleet: Option<u64>,
     pub(crate) store: &'a Store,
     pub(crate) instances: &'a crate::base::IdVec<NodeId, Instance>,
-    pub(crate) census: &'a Census,
+    pub(crate) census: &'a InstanceIndex,
     /// The static pods of each control-plane node, in the order of [`MasterProcess`].
     pub(crate) static_pods: &'a [[StaticPod; 4]],
     pub(crate) refused: &'a [RefusedLaunch],
@@ -257,7 +257,7 @@ impl<'a> Reported<'a> {
             return self.store.deployments().now(app).replicas;
         }
         let suits = |(node, machine): &(NodeId, &Instance)| {
-            self.node(*node).is_some() && self.store.allows(self.spec, app, *node, machine.pool)
+            self.node(*node).is_some() && self.store.node_allows(self.spec, app, *node, machine.pool)
         };
         self.instances().filter(suits).count() as u32
     }
@@ -265,7 +265,7 @@ impl<'a> Reported<'a> {
     pub(crate) fn slot_for_zone_of(&self, node: NodeId) -> u32 {
         let (instance, layout) = (self.instance(node), self.store.layout());
         let is_listed = layout.initial_node(instance.pool, 0).is_some();
-        let turn = || layout.zones(self.spec, instance.pool).position(|zone| zone == instance.zone);
+        let turn = || layout.launch_zones(self.spec, instance.pool).position(|zone| zone == instance.zone);
         is_listed.then(turn).flatten().map_or(instance.slot, |turn| turn as u32)
     }
     /// How many pods a drain of the node has to move.

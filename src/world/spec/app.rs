@@ -95,7 +95,7 @@ pub struct BudgetSpec {
 
 impl BudgetSpec {
     /// How many of `replicas` Ready pods may be evicted. Percentages round up.
-    pub(crate) fn allowed_of(&self, replicas: u32) -> u32 {
+    pub(crate) fn disruptions_allowed(&self, replicas: u32) -> u32 {
         match self.rule {
             BudgetRule::MinAvailable(least) => replicas.saturating_sub(least.of_rounding_up(replicas)),
             BudgetRule::MaxUnavailable(most) => most.of_rounding_up(replicas),

@@ -10,12 +10,12 @@ use crate::world::ids::{AppId, NodeId, PoolId, ZoneId};
 
 /// Individual nodes, scheduling constraints and the initial state of a cluster.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Layout {
-    pub(crate) control_plane: GroupLayout,
+pub(crate) struct ClusterLayout {
+    pub(crate) control_plane: NodeGroupLayout,
     /// Indexed by node pool. Empty in the default layout.
-    pub(crate) pools: Vec<GroupLayout>,
+    pub(crate) pools: Vec<NodeGroupLayout>,
     /// Indexed by workload. Empty in the default layout.
-    pub(crate) apps: Vec<AppLayout>,
+    pub(crate) apps: Vec<WorkloadLayout>,
     pub(crate) quotas: Vec<Quota>,
     /// Whether a pod that fits on no node at the start stays Pending. Otherwise the scenario is rejected.
     pub(crate) allows_pending: bool,
@@ -24,7 +24,7 @@ pub(crate) struct Layout {
 
 /// The nodes of one node pool, or of the control plane.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct GroupLayout {
+pub(crate) struct NodeGroupLayout {
     /// The id of the group's first node. The other initial nodes follow it.
     pub(crate) first_node: u32,
     /// The initial nodes that the scenario lists. There may be fewer than the group's count.
@@ -54,8 +54,8 @@ pub(crate) struct NodeProfile {
     pub(crate) capacity: Capacity,
     /// The node's domain for each [`TopologyKey::Label`](super::TopologyKey::Label), if it has that label.
     pub(crate) domains: Vec<Option<u32>>,
-    /// Whether each class of workloads may run on the node, indexed by [`AppLayout::class`].
-    pub(crate) access: Vec<Access>,
+    /// Whether each class of workloads may run on the node, indexed by [`WorkloadLayout::class`].
+    pub(crate) access: Vec<NodeAccess>,
 }
 
 /// A node's allocatable resources.
@@ -70,7 +70,7 @@ pub(crate) struct Capacity {
 
 /// Whether a workload's pods may run on a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Access {
+pub(crate) struct NodeAccess {
     /// The node matches the pods' node selector and required node affinity.
     pub(crate) selected: bool,
     /// The pods tolerate the node's taints.
@@ -79,7 +79,7 @@ pub(crate) struct Access {
 
 /// Identifies a node, or one that an autoscaler considers launching.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Site {
+pub(crate) struct NodeSite {
     /// `None` for a node that does not exist yet.
     pub(crate) node: Option<NodeId>,
     /// `None` for the control plane.
@@ -89,7 +89,7 @@ pub(crate) struct Site {
 
 /// A workload's scheduling constraints and initial pods.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct AppLayout {
+pub(crate) struct WorkloadLayout {
     /// Workloads with the same node selector and tolerations share a class.
     pub(crate) class: usize,
     /// The pods tolerate `node.kubernetes.io/unschedulable`, so they can be scheduled on a cordoned node.
@@ -123,14 +123,14 @@ pub(crate) enum DoNotDisrupt {
 pub(crate) struct InitialPod {
     /// `None` leaves the choice to the scheduler.
     pub(crate) node: Option<NodeId>,
-    pub(crate) health: Health,
+    pub(crate) health: PodHealth,
     /// Whether the pod was Pending in the real cluster because the scheduler found no node for it.
     pub(crate) is_pending: bool,
 }
 
 /// How far a scheduled pod gets toward Ready. The replacement of an unhealthy pod is assumed to get no further.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Health {
+pub(crate) enum PodHealth {
     Ready,
     /// Running but never Ready, as in CrashLoopBackOff. A PodDisruptionBudget can block its eviction.
     Unready,
@@ -149,7 +149,7 @@ pub(crate) struct Quota {
     pub(crate) per_pod: Vec<(AppId, u64)>,
 }
 
-static UNCONSTRAINED: AppLayout = AppLayout {
+static UNCONSTRAINED: WorkloadLayout = WorkloadLayout {
     class: 0,
     tolerates_cordon: false,
     tolerates_not_ready: false,
@@ -162,29 +162,33 @@ static UNCONSTRAINED: AppLayout = AppLayout {
     pods: Vec::new(),
 };
 
-impl Layout {
-    pub(crate) fn app(&self, app: AppId) -> &AppLayout {
+impl ClusterLayout {
+    pub(crate) fn workload(&self, app: AppId) -> &WorkloadLayout {
         self.apps.get(app.index()).unwrap_or(&UNCONSTRAINED)
     }
 
-    fn group(&self, pool: Option<PoolId>) -> Option<&GroupLayout> {
+    fn node_group(&self, pool: Option<PoolId>) -> Option<&NodeGroupLayout> {
         pool.map_or(Some(&self.control_plane), |pool| self.pools.get(pool.index()))
     }
 
     /// The listed node at this position of a group.
     pub(crate) fn initial_node(&self, pool: Option<PoolId>, slot: u32) -> Option<&InitialNode> {
-        self.group(pool)?.nodes.get(slot as usize)
+        self.node_group(pool)?.nodes.get(slot as usize)
     }
 
     /// The listed node with this id. A replacement node is never listed.
     #[inline]
     pub(crate) fn listed_node(&self, pool: Option<PoolId>, node: NodeId) -> Option<&InitialNode> {
-        self.initial_node(pool, node.0.checked_sub(self.group(pool)?.first_node)?)
+        self.initial_node(pool, node.0.checked_sub(self.node_group(pool)?.first_node)?)
     }
 
     /// The zones in which a group launches nodes. There is at least one.
-    pub(crate) fn zones(&self, spec: &Spec, pool: Option<PoolId>) -> impl ExactSizeIterator<Item = ZoneId> + Clone {
-        let listed = self.group(pool).map_or(&[][..], |group| &group.zones);
+    pub(crate) fn launch_zones(
+        &self,
+        spec: &Spec,
+        pool: Option<PoolId>,
+    ) -> impl ExactSizeIterator<Item = ZoneId> + Clone {
+        let listed = self.node_group(pool).map_or(&[][..], |group| &group.zones);
         let count = match listed.len() {
             0 => pool.map_or(spec.control_plane.zones, |pool| spec.pools[pool].zones).max(1),
             count => count as u32,
@@ -194,24 +198,24 @@ impl Layout {
 
     /// The zone of a new node at this position of a group. Positions take the group's zones in turn.
     pub(crate) fn zone_of_slot(&self, spec: &Spec, pool: Option<PoolId>, slot: u32) -> ZoneId {
-        let mut zones = self.zones(spec, pool);
+        let mut zones = self.launch_zones(spec, pool);
         zones.nth(slot as usize % zones.len()).unwrap_or(ZoneId(0))
     }
 
     #[inline]
-    pub(super) fn profile(&self, site: Site) -> Option<&NodeProfile> {
-        let group = self.group(site.pool)?;
+    pub(super) fn node_profile(&self, site: NodeSite) -> Option<&NodeProfile> {
+        let group = self.node_group(site.pool)?;
         let listed = site.node.and_then(|node| self.listed_node(site.pool, node));
         let launched = || group.zones.iter().find(|(zone, _)| *zone == site.zone).map(|(_, profile)| profile);
         listed.map(|node| &node.profile).or_else(launched)
     }
 
-    pub(crate) fn capacity(&self, spec: &Spec, site: Site) -> Capacity {
-        self.profile(site).map_or_else(|| Capacity::of_group(spec, site.pool), |profile| profile.capacity)
+    pub(crate) fn capacity(&self, spec: &Spec, site: NodeSite) -> Capacity {
+        self.node_profile(site).map_or_else(|| Capacity::of_group(spec, site.pool), |profile| profile.capacity)
     }
 
     /// Whether the scheduler sees a group. It does not see a managed control plane or a pool that only hosts clients.
-    pub(crate) fn is_visible(&self, spec: &Spec, pool: Option<PoolId>) -> bool {
+    pub(crate) fn is_visible_to_scheduler(&self, spec: &Spec, pool: Option<PoolId>) -> bool {
         match pool {
             Some(pool) => spec.pools[pool].runs_apps || spec.pools[pool].upgrade,
             None => spec.control_plane.schedulable || !(spec.control_plane.managed || self.control_plane.hidden),
@@ -220,38 +224,42 @@ impl Layout {
 
     /// Whether a workload's pods may run on a node, going by its labels and taints and the `pool` shorthand.
     #[inline]
-    pub(crate) fn access(&self, spec: &Spec, app: AppId, site: Site) -> Access {
+    pub(crate) fn node_access(&self, spec: &Spec, app: AppId, site: NodeSite) -> NodeAccess {
         let workload: &AppSpec = &spec.apps[app];
         let everywhere = workload.kind == WorkloadKind::DaemonSet { everywhere: true };
-        let open = site.pool.map_or_else(|| self.is_visible(spec, None), |pool| spec.pools[pool].runs_apps);
+        let open =
+            site.pool.map_or_else(|| self.is_visible_to_scheduler(spec, None), |pool| spec.pools[pool].runs_apps);
         let untainted = site.pool.is_some() || spec.control_plane.schedulable;
-        let declared = self.profile(site).and_then(|profile| profile.access.get(self.app(app).class));
-        let declared = declared.copied().unwrap_or(Access { selected: true, tolerated: untainted });
+        let declared = self.node_profile(site).and_then(|profile| profile.access.get(self.workload(app).class));
+        let declared = declared.copied().unwrap_or(NodeAccess { selected: true, tolerated: untainted });
         // An invisible node has no real labels to select it by, but it needs its network plugin and kube-proxy.
-        let selected = declared.selected || everywhere && !self.is_visible(spec, site.pool);
-        Access { selected: selected && workload.suits(site.pool, open), tolerated: declared.tolerated || everywhere }
+        let selected = declared.selected || everywhere && !self.is_visible_to_scheduler(spec, site.pool);
+        NodeAccess {
+            selected: selected && workload.suits(site.pool, open),
+            tolerated: declared.tolerated || everywhere,
+        }
     }
 
     /// Whether a node's labels and taints allow a workload's pods.
-    pub(crate) fn allows(&self, spec: &Spec, app: AppId, site: Site) -> bool {
-        self.access(spec, app, site) == Access { selected: true, tolerated: true }
+    pub(crate) fn node_allows(&self, spec: &Spec, app: AppId, site: NodeSite) -> bool {
+        self.node_access(spec, app, site) == NodeAccess { selected: true, tolerated: true }
     }
 
     /// Every node of a group at the start of a run.
-    pub(crate) fn initial_sites(&self, spec: &Spec, pool: Option<PoolId>) -> impl Iterator<Item = Site> {
+    pub(crate) fn initial_sites(&self, spec: &Spec, pool: Option<PoolId>) -> impl Iterator<Item = NodeSite> {
         let count = pool.map_or(spec.control_plane.replicas, |pool| spec.pools[pool].count);
-        let first = self.group(pool).map_or(0, |group| group.first_node);
+        let first = self.node_group(pool).map_or(0, |group| group.first_node);
         (0..count).map(move |slot| match self.initial_node(pool, slot) {
-            Some(node) => Site { node: Some(NodeId(first + slot)), pool, zone: node.zone },
-            None => Site { node: None, pool, zone: self.zone_of_slot(spec, pool, slot) },
+            Some(node) => NodeSite { node: Some(NodeId(first + slot)), pool, zone: node.zone },
+            None => NodeSite { node: None, pool, zone: self.zone_of_slot(spec, pool, slot) },
         })
     }
 
     /// Whether any present or future node of a group allows a workload's pods.
     pub(crate) fn group_allows(&self, spec: &Spec, app: AppId, pool: Option<PoolId>) -> bool {
-        let listed = self.group(pool).map_or(0, |group| group.nodes.len());
-        let launched = self.zones(spec, pool).map(|zone| Site { node: None, pool, zone });
-        launched.chain(self.initial_sites(spec, pool).take(listed)).any(|site| self.allows(spec, app, site))
+        let listed = self.node_group(pool).map_or(0, |group| group.nodes.len());
+        let launched = self.launch_zones(spec, pool).map(|zone| NodeSite { node: None, pool, zone });
+        launched.chain(self.initial_sites(spec, pool).take(listed)).any(|site| self.node_allows(spec, app, site))
     }
 }
 

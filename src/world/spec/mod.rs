@@ -16,7 +16,7 @@ pub(crate) use controller_limits::*;
 pub(crate) use layout::*;
 pub(crate) use pod_rules::*;
 pub use probe::*;
-pub(crate) use role::Role;
+pub(crate) use role::WorkloadRole;
 pub use traffic::*;
 pub use webhook::*;
 
@@ -58,7 +58,7 @@ impl Spec {
     pub(crate) fn evictions_allowed(&self, budget: &BudgetSpec) -> u32 {
         let is_absolute = matches!(budget.rule, BudgetRule::MinAvailable(IntOrPercent::Int(_)));
         let replicas = budget.apps.iter().map(|app| self.apps[*app].replicas).sum();
-        if is_absolute || self.has_scale(budget) { budget.allowed_of(replicas) } else { 0 }
+        if is_absolute || self.has_scale(budget) { budget.disruptions_allowed(replicas) } else { 0 }
     }
     /// Whether the disruption controller can find out how many pods a PodDisruptionBudget should have. Bare pods
     /// beside others only add nothing, but a DaemonSet or a Job, which has no scale subresource, makes the lookup fail.

@@ -8,7 +8,7 @@
 use std::borrow::Cow;
 use std::ops::RangeInclusive;
 
-use super::{Layout, Site, Spec, Spread};
+use super::{ClusterLayout, NodeSite, Spec, Spread};
 use crate::world::ids::AppId;
 
 /// What divides nodes into topology domains.
@@ -63,10 +63,10 @@ impl PodRules {
         PodRules { port_conflicts: Vec::new(), spreads: Vec::new(), anti_affinity: Vec::new(), affinity: Vec::new() };
 }
 
-impl Layout {
+impl ClusterLayout {
     /// A workload's rules, including those that its `spread` and `host_port` shorthands stand for.
-    pub(crate) fn rules(&self, spec: &Spec, app: AppId) -> Cow<'_, PodRules> {
-        let (workload, mut rules) = (&spec.apps[app], Cow::Borrowed(&self.app(app).rules));
+    pub(crate) fn pod_rules(&self, spec: &Spec, app: AppId) -> Cow<'_, PodRules> {
+        let (workload, mut rules) = (&spec.apps[app], Cow::Borrowed(&self.workload(app).rules));
         let same_host = || AffinityTerm { apps: vec![app], key: TopologyKey::Host };
         let spread = |key, max_skew| SpreadConstraint {
             apps: vec![app],
@@ -90,11 +90,11 @@ impl Layout {
     }
 
     /// A node's domain, or `None` if the node lacks the label. Hosts have no domain number.
-    pub(crate) fn domain(&self, key: TopologyKey, site: Site) -> Option<usize> {
+    pub(crate) fn topology_domain(&self, key: TopologyKey, site: NodeSite) -> Option<usize> {
         let domain = match key {
             TopologyKey::Host => None,
             TopologyKey::Zone => Some(site.zone.0),
-            TopologyKey::Label(label) => self.profile(site).and_then(|profile| profile.domains[label]),
+            TopologyKey::Label(label) => self.node_profile(site).and_then(|profile| profile.domains[label]),
         };
         domain.map(|domain| domain as usize)
     }
@@ -109,17 +109,17 @@ pub(crate) struct PodCount {
 }
 
 /// A view of the nodes and the pods on them.
-pub(crate) trait Census {
+pub(crate) trait ClusterView {
     /// How this view refers to a node.
     type Host: Copy;
     fn hosts(&self) -> impl Iterator<Item = Self::Host>;
-    fn site(&self, host: Self::Host) -> Site;
-    fn pods(&self, app: AppId, host: Self::Host) -> PodCount;
+    fn site(&self, host: Self::Host) -> NodeSite;
+    fn pod_count(&self, app: AppId, host: Self::Host) -> PodCount;
 }
 
 /// The kind of rule that rejects a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Conflict {
+pub(crate) enum RuleConflict {
     HostPort,
     Spread,
     AntiAffinity,
@@ -127,8 +127,8 @@ pub(crate) enum Conflict {
 }
 
 /// One rule, reduced to the number of matching pods that a node's domain may have.
-struct Check<'r> {
-    conflict: Conflict,
+struct RuleCheck<'r> {
+    conflict: RuleConflict,
     apps: &'r [AppId],
     key: TopologyKey,
     /// Matching pods by domain. `None` marks a domain without eligible nodes. Unused for [`TopologyKey::Host`].
@@ -138,29 +138,35 @@ struct Check<'r> {
 
 /// A workload's rules, prepared for one scheduling decision.
 pub(crate) struct PodFilter<'r, C> {
-    layout: &'r Layout,
+    layout: &'r ClusterLayout,
     census: C,
-    checks: Vec<Check<'r>>,
+    checks: Vec<RuleCheck<'r>>,
 }
 
-impl<'r, C: Census> PodFilter<'r, C> {
+impl<'r, C: ClusterView> PodFilter<'r, C> {
     /// Counts the pods in each domain. Takes no time for a workload without rules.
-    pub(crate) fn new(spec: &Spec, layout: &'r Layout, app: AppId, rules: &'r PodRules, census: C) -> Self {
+    pub(crate) fn new(spec: &Spec, layout: &'r ClusterLayout, app: AppId, rules: &'r PodRules, census: C) -> Self {
         let mut filter = PodFilter { layout, census, checks: Vec::new() };
         if !rules.port_conflicts.is_empty() {
-            filter.checks.push(filter.count(Conflict::HostPort, &rules.port_conflicts, TopologyKey::Host, |_| true));
+            filter.checks.push(filter.build_check(
+                RuleConflict::HostPort,
+                &rules.port_conflicts,
+                TopologyKey::Host,
+                |_| true,
+            ));
         }
         for constraint in &rules.spreads {
-            filter.checks.push(filter.spread(spec, app, constraint, &rules.spreads));
+            filter.checks.push(filter.build_spread_check(spec, app, constraint, &rules.spreads));
         }
         for term in &rules.anti_affinity {
-            filter.checks.push(filter.count(Conflict::AntiAffinity, &term.apps, term.key, |_| true));
+            filter.checks.push(filter.build_check(RuleConflict::AntiAffinity, &term.apps, term.key, |_| true));
         }
         for term in &rules.affinity {
-            let check = filter.count(Conflict::Affinity, &term.apps, term.key, |_| true);
+            let check = filter.build_check(RuleConflict::Affinity, &term.apps, term.key, |_| true);
             // The first pod of a group with affinity to itself may go anywhere.
-            let is_first = term.apps.contains(&app) && filter.census.hosts().all(|host| filter.on(&check, host) == 0);
-            filter.checks.push(Check { allowed: u32::from(!is_first)..=u32::MAX, ..check });
+            let is_first =
+                term.apps.contains(&app) && filter.census.hosts().all(|host| filter.count_on_node(&check, host) == 0);
+            filter.checks.push(RuleCheck { allowed: u32::from(!is_first)..=u32::MAX, ..check });
         }
         filter
     }
@@ -171,45 +177,45 @@ impl<'r, C: Census> PodFilter<'r, C> {
     }
 
     /// The first rule that rejects this node.
-    pub(crate) fn conflict(&self, host: C::Host) -> Option<Conflict> {
-        let rejects = |check: &&Check<'_>| match self.in_domain(check, host) {
+    pub(crate) fn first_conflict(&self, host: C::Host) -> Option<RuleConflict> {
+        let rejects = |check: &&RuleCheck<'_>| match self.count_in_domain(check, host) {
             Some(count) => !check.allowed.contains(&count),
             // A node without the topology label satisfies anti-affinity, but neither affinity nor topology spread.
-            None => check.conflict != Conflict::AntiAffinity,
+            None => check.conflict != RuleConflict::AntiAffinity,
         };
         self.checks.iter().find(rejects).map(|check| check.conflict)
     }
 
-    fn in_domain(&self, check: &Check<'_>, host: C::Host) -> Option<u32> {
+    fn count_in_domain(&self, check: &RuleCheck<'_>, host: C::Host) -> Option<u32> {
         if check.key == TopologyKey::Host {
-            return Some(self.on(check, host));
+            return Some(self.count_on_node(check, host));
         }
-        let domain = self.layout.domain(check.key, self.census.site(host))?;
+        let domain = self.layout.topology_domain(check.key, self.census.site(host))?;
         Some(check.counts.get(domain).copied().flatten().unwrap_or(0))
     }
 
     /// The pods on one node that a rule counts.
-    fn on(&self, check: &Check<'_>, host: C::Host) -> u32 {
-        let counted = |pods: PodCount| if check.conflict == Conflict::Spread { pods.live } else { pods.all };
-        check.apps.iter().map(|app| counted(self.census.pods(*app, host))).sum()
+    fn count_on_node(&self, check: &RuleCheck<'_>, host: C::Host) -> u32 {
+        let counted = |pods: PodCount| if check.conflict == RuleConflict::Spread { pods.live } else { pods.all };
+        check.apps.iter().map(|app| counted(self.census.pod_count(*app, host))).sum()
     }
 
     /// A check that allows no matching pod, with the pods of the eligible nodes counted by domain.
-    fn count(
+    fn build_check(
         &self,
-        conflict: Conflict,
+        conflict: RuleConflict,
         apps: &'r [AppId],
         key: TopologyKey,
-        is_eligible: impl Fn(Site) -> bool,
-    ) -> Check<'r> {
-        let mut check = Check { conflict, apps, key, counts: Vec::new(), allowed: 0..=0 };
+        is_eligible: impl Fn(NodeSite) -> bool,
+    ) -> RuleCheck<'r> {
+        let mut check = RuleCheck { conflict, apps, key, counts: Vec::new(), allowed: 0..=0 };
         if key == TopologyKey::Host {
             return check;
         }
         for host in self.census.hosts() {
             let site = self.census.site(host);
-            if let Some(domain) = self.layout.domain(key, site).filter(|_| is_eligible(site)) {
-                let pods = self.on(&check, host);
+            if let Some(domain) = self.layout.topology_domain(key, site).filter(|_| is_eligible(site)) {
+                let pods = self.count_on_node(&check, host);
                 check.counts.resize(check.counts.len().max(domain + 1), None);
                 *check.counts[domain].get_or_insert(0) += pods;
             }
@@ -219,26 +225,33 @@ impl<'r, C: Census> PodFilter<'r, C> {
 
     /// Cordoned nodes are domains too. So are tainted ones, such as control-plane nodes, unless the constraint honors
     /// taints. Source: `podtopologyspread/common.go`, `matchNodeInclusionPolicies` and `nodeLabelsMatchSpreadConstraints`.
-    fn spread(&self, spec: &Spec, app: AppId, constraint: &'r SpreadConstraint, all: &[SpreadConstraint]) -> Check<'r> {
+    fn build_spread_check(
+        &self,
+        spec: &Spec,
+        app: AppId,
+        constraint: &'r SpreadConstraint,
+        all: &[SpreadConstraint],
+    ) -> RuleCheck<'r> {
         let layout = self.layout;
-        let is_eligible = |site: Site| {
-            let access = layout.access(spec, app, site);
-            let has_label =
-                |other: &SpreadConstraint| other.key == TopologyKey::Host || layout.domain(other.key, site).is_some();
-            (access.selected || !constraint.honors_affinity && layout.is_visible(spec, site.pool))
+        let is_eligible = |site: NodeSite| {
+            let access = layout.node_access(spec, app, site);
+            let has_label = |other: &SpreadConstraint| {
+                other.key == TopologyKey::Host || layout.topology_domain(other.key, site).is_some()
+            };
+            (access.selected || !constraint.honors_affinity && layout.is_visible_to_scheduler(spec, site.pool))
                 && (access.tolerated || !constraint.honors_taints)
                 && all.iter().all(has_label)
         };
-        let check = self.count(Conflict::Spread, &constraint.apps, constraint.key, is_eligible);
+        let check = self.build_check(RuleConflict::Spread, &constraint.apps, constraint.key, is_eligible);
         let smallest = |(domains, least): (u32, u32), pods: u32| (domains + 1, least.min(pods));
         let (domains, least) = if constraint.key == TopologyKey::Host {
             let hosts = self.census.hosts().filter(|host| is_eligible(self.census.site(*host)));
-            hosts.map(|host| self.on(&check, host)).fold((0, u32::MAX), smallest)
+            hosts.map(|host| self.count_on_node(&check, host)).fold((0, u32::MAX), smallest)
         } else {
             check.counts.iter().flatten().copied().fold((0, u32::MAX), smallest)
         };
         let least = if domains < constraint.min_domains { 0 } else { least };
         let most = least.saturating_add(constraint.max_skew).saturating_sub(u32::from(constraint.apps.contains(&app)));
-        Check { allowed: 0..=most, ..check }
+        RuleCheck { allowed: 0..=most, ..check }
     }
 }

@@ -2,7 +2,7 @@
 
 /// The role of a workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Role {
+pub(crate) enum WorkloadRole {
     /// Its pods are interchangeable.
     Stateless,
     /// Each pod holds data that another replica would not have.
@@ -17,24 +17,30 @@ pub(crate) enum Role {
     AddOn,
 }
 
-impl Role {
-    const ALL: [Role; 6] =
-        [Role::Stateless, Role::DataStore, Role::QuorumMember, Role::Singleton, Role::Webhook, Role::AddOn];
+impl WorkloadRole {
+    const ALL: [WorkloadRole; 6] = [
+        WorkloadRole::Stateless,
+        WorkloadRole::DataStore,
+        WorkloadRole::QuorumMember,
+        WorkloadRole::Singleton,
+        WorkloadRole::Webhook,
+        WorkloadRole::AddOn,
+    ];
 
     /// The value of the key `role`.
     pub(crate) const fn name(self) -> &'static str {
         match self {
-            Role::Stateless => "stateless",
-            Role::DataStore => "data-store",
-            Role::QuorumMember => "quorum-member",
-            Role::Singleton => "singleton",
-            Role::Webhook => "webhook",
-            Role::AddOn => "add-on",
+            WorkloadRole::Stateless => "stateless",
+            WorkloadRole::DataStore => "data-store",
+            WorkloadRole::QuorumMember => "quorum-member",
+            WorkloadRole::Singleton => "singleton",
+            WorkloadRole::Webhook => "webhook",
+            WorkloadRole::AddOn => "add-on",
         }
     }
 
     /// Every role with its name.
-    pub(crate) fn choices() -> [(&'static str, Role); 6] {
-        Role::ALL.map(|role| (role.name(), role))
+    pub(crate) fn choices() -> [(&'static str, WorkloadRole); 6] {
+        WorkloadRole::ALL.map(|role| (role.name(), role))
     }
 }

@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_star_matches_all_kinds_but_no_subresource() {
+    fn a_wildcard_matches_all_resources_but_no_subresource() {
         let rule = |operation: &str, resource: &str| WebhookRule {
             operation: operation.to_owned(),
             resource: resource.to_owned(),

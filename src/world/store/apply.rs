@@ -3,7 +3,7 @@
 use super::change::{ApiError, Change, Delivery};
 use super::objects::*;
 use super::{Revision, Store, Touched};
-use crate::base::room::push_short;
+use crate::base::vec_growth::push_to_short_vec;
 use crate::base::{Span, Time, Version};
 use crate::world::ids::{AppId, NodeId, PodId, SetId, VolumeId};
 
@@ -15,37 +15,37 @@ impl Store {
     pub fn apply(&mut self, change: &Change, now: Time) -> Result<Revision, ApiError> {
         let before = self.revision;
         self.revision = Revision(before.0 + 1);
-        let done = self.admit(change, now);
+        let done = self.try_apply(change, now);
         if done.is_err() {
             self.revision = before;
         }
         done.map(|()| self.revision)
     }
 
-    fn admit(&mut self, change: &Change, now: Time) -> Result<(), ApiError> {
+    fn try_apply(&mut self, change: &Change, now: Time) -> Result<(), ApiError> {
         match change {
             Change::CreatePod { set } => self.create_pod(*set, None, now),
             Change::CreatePodAt { set, index } => self.create_pod(*set, Some(*index), now),
             Change::Preempt { pod, .. } => self.delete_pod(*pod, None, now),
-            Change::AttachVolume { volume, node } => self.attach(*volume, Some(*node)),
-            Change::DetachVolume { volume } => self.attach(*volume, None),
+            Change::AttachVolume { volume, node } => self.set_volume_attachment(*volume, Some(*node)),
+            Change::DetachVolume { volume } => self.set_volume_attachment(*volume, None),
             Change::UnmountVolume { volume } => {
                 self.volumes[*volume].mounted = false;
-                self.touch(Touched::Volume(*volume));
+                self.record_change(Touched::Volume(*volume));
                 Ok(())
             }
             Change::RolloutStalls { app, stalls } => {
                 self.change_deployment(*app, |deployment| deployment.stalls = *stalls)
             }
-            Change::Bind { pod, node } => self.bind(*pod, *node, now),
-            Change::PodStatus { pod, phase, ready } => self.pod_status(*pod, *phase, *ready, now),
+            Change::Bind { pod, node } => self.bind_pod(*pod, *node, now),
+            Change::PodStatus { pod, phase, ready } => self.set_pod_status(*pod, *phase, *ready, now),
             Change::DeletePod { pod, grace } => self.delete_pod(*pod, *grace, now),
             Change::RemovePod { pod } => self.remove_pod(*pod),
             Change::Evict { pod, grace } => self.evict(*pod, *grace, now),
             Change::Endpoints { pods, .. } => self.set_endpoints(pods),
-            Change::BudgetStatus { .. } => self.budget_status(change),
-            Change::CreateSet { app, template } => self.create_set(*app, *template),
-            Change::ScaleSet { set, replicas } => self.scale_set(*set, *replicas),
+            Change::BudgetStatus { .. } => self.update_pdb_status(change),
+            Change::CreateSet { app, template } => self.create_replica_set(*app, *template),
+            Change::ScaleSet { set, replicas } => self.scale_replica_set(*set, *replicas),
             Change::Scale { app, replicas } => {
                 self.change_deployment(*app, |deployment| deployment.replicas = *replicas)
             }
@@ -53,16 +53,16 @@ impl Store {
                 deployment.template += 1;
                 deployment.stalls = false;
             }),
-            Change::Deliver { app, delivery } => self.deliver(*app, *delivery),
+            Change::Deliver { app, delivery } => self.apply_delivery_change(*app, *delivery),
             Change::Lease { component, holder, known } => self.change_lease(*component, *holder, *known),
             // Node lease renewal times are kept outside this store.
             Change::Renew { .. } => Ok(()),
             Change::RegisterNode { node, version } => {
                 self.nodes.change(*node, self.revision, |object| object.register(*version, now));
-                self.touch(Touched::Node(*node));
+                self.record_change(Touched::Node(*node));
                 Ok(())
             }
-            Change::NodeStatus { node, ready } => self.change_node(*node, |object| object.is(*ready, now)),
+            Change::NodeStatus { node, ready } => self.change_node(*node, |object| object.set_ready(*ready, now)),
             Change::NodeTaints { node, no_schedule, no_execute } => self.change_node(*node, |object| {
                 object.no_schedule = *no_schedule;
                 object.no_execute = no_execute.then(|| object.no_execute.unwrap_or(now));
@@ -85,7 +85,7 @@ impl Store {
 
     fn change_deployment(&mut self, app: AppId, change: impl FnOnce(&mut DeploymentObject)) -> Result<(), ApiError> {
         self.deployments.change(app, self.revision, change);
-        self.touch(Touched::Deployment(app));
+        self.record_change(Touched::Deployment(app));
         Ok(())
     }
 
@@ -106,12 +106,12 @@ impl Store {
         self.indices.extend(index.map(|index| (id, index)));
         self.of_app[app].push(id);
         self.inherit_health(id, app, index);
-        self.touch(Touched::Pod(id));
+        self.record_change(Touched::Pod(id));
         Ok(())
     }
 
     /// Binds a pod to a node. Fails if the pod is already bound or is terminating.
-    fn bind(&mut self, pod: PodId, node: NodeId, now: Time) -> Result<(), ApiError> {
+    fn bind_pod(&mut self, pod: PodId, node: NodeId, now: Time) -> Result<(), ApiError> {
         let object = self.pods.now(pod);
         if object.gone {
             return Err(ApiError::NotFound);
@@ -120,8 +120,8 @@ impl Store {
             return Err(ApiError::Conflict);
         }
         self.change_pod(pod, |pod| pod.node = Some(node));
-        push_short(&mut self.on_node[node], pod);
-        self.make_local(pod, node, now);
+        push_to_short_vec(&mut self.on_node[node], pod);
+        self.provision_local_volume(pod, node, now);
         if let Some(volume) = self.volume_of(pod) {
             let zone = self.zones[node];
             self.volumes[volume].zone.get_or_insert(zone);
@@ -129,7 +129,7 @@ impl Store {
         Ok(())
     }
 
-    fn pod_status(&mut self, pod: PodId, phase: Phase, ready: bool, now: Time) -> Result<(), ApiError> {
+    fn set_pod_status(&mut self, pod: PodId, phase: Phase, ready: bool, now: Time) -> Result<(), ApiError> {
         if self.pods.now(pod).gone {
             return Err(ApiError::NotFound);
         }
@@ -190,52 +190,52 @@ impl Store {
 
     pub(super) fn change_pod(&mut self, pod: PodId, change: impl FnOnce(&mut PodObject)) {
         self.pods.change(pod, self.revision, change);
-        self.touch(Touched::Pod(pod));
+        self.record_change(Touched::Pod(pod));
     }
 
     fn set_endpoints(&mut self, pods: &[(PodId, Endpoint)]) -> Result<(), ApiError> {
         for (pod, endpoint) in pods {
-            self.pods.list(*pod, self.revision, *endpoint);
-            self.touch(Touched::Endpoint(*pod));
+            self.pods.set_endpoint(*pod, self.revision, *endpoint);
+            self.record_change(Touched::Endpoint(*pod));
         }
         Ok(())
     }
 
-    fn create_set(&mut self, app: crate::world::ids::AppId, template: u32) -> Result<(), ApiError> {
+    fn create_replica_set(&mut self, app: crate::world::ids::AppId, template: u32) -> Result<(), ApiError> {
         let exists = self.deployments.now(app).sets.iter().any(|set| self.sets.now(*set).template == template);
         if exists {
             return Err(ApiError::Conflict);
         }
-        let set = self.new_set(SetObject { app, template, replicas: 0 });
+        let set = self.add_replica_set(SetObject { app, template, replicas: 0 });
         self.deployments.change(app, self.revision, |deployment| deployment.sets.push(set));
-        self.touch(Touched::Set(set));
-        self.touch(Touched::Deployment(app));
+        self.record_change(Touched::Set(set));
+        self.record_change(Touched::Deployment(app));
         Ok(())
     }
 
-    fn scale_set(&mut self, set: SetId, replicas: u32) -> Result<(), ApiError> {
+    fn scale_replica_set(&mut self, set: SetId, replicas: u32) -> Result<(), ApiError> {
         self.sets.change(set, self.revision, |set| set.replicas = replicas);
-        self.touch(Touched::Set(set));
+        self.record_change(Touched::Set(set));
         Ok(())
     }
 
-    fn deliver(&mut self, app: crate::world::ids::AppId, delivery: Delivery) -> Result<(), ApiError> {
+    fn apply_delivery_change(&mut self, app: crate::world::ids::AppId, delivery: Delivery) -> Result<(), ApiError> {
         let at = self.revision;
         match delivery {
             Delivery::Create { template } => {
-                let set = self.new_set(SetObject { app, template, replicas: 0 });
-                self.touch(Touched::Set(set));
+                let set = self.add_replica_set(SetObject { app, template, replicas: 0 });
+                self.record_change(Touched::Set(set));
             }
-            Delivery::Scale { set, replicas } => return self.scale_set(set, replicas),
+            Delivery::Scale { set, replicas } => return self.scale_replica_set(set, replicas),
             Delivery::Select(selected) => {
                 self.routes.change(app, at, |route| route.selected = selected);
-                self.touch(Touched::Deployment(app));
+                self.record_change(Touched::Deployment(app));
             }
             Delivery::Weigh { set, percent } => {
                 self.routes.change(app, at, |route| route.weight = Some((set, percent)));
                 // Touch the endpoints so that their watchers also pick up the new traffic weights.
                 for pod in self.of_app[app].clone() {
-                    self.touch(Touched::Endpoint(pod));
+                    self.record_change(Touched::Endpoint(pod));
                 }
             }
         }
@@ -244,13 +244,13 @@ impl Store {
 
     /// Attaches a volume to `node`, or detaches it if `node` is `None`. Volumes are ReadWriteOnce, so a second node
     /// gets a conflict.
-    fn attach(&mut self, volume: VolumeId, node: Option<NodeId>) -> Result<(), ApiError> {
+    fn set_volume_attachment(&mut self, volume: VolumeId, node: Option<NodeId>) -> Result<(), ApiError> {
         let object = &mut self.volumes[volume];
         if node.is_some() && object.attached.is_some_and(|other| Some(other) != node) {
             return Err(ApiError::Conflict);
         }
         (object.attached, object.mounted) = (node, node.is_some());
-        self.touch(Touched::Volume(volume));
+        self.record_change(Touched::Volume(volume));
         Ok(())
     }
 
@@ -265,7 +265,7 @@ impl Store {
         }
         self.leases[component as usize].holder = holder;
         self.lease_since[component as usize] = self.revision;
-        self.touch(Touched::Lease(component));
+        self.record_change(Touched::Lease(component));
         Ok(())
     }
 
@@ -275,7 +275,7 @@ impl Store {
             return Err(ApiError::NotFound);
         }
         self.nodes.change(node, self.revision, change);
-        self.touch(Touched::Node(node));
+        self.record_change(Touched::Node(node));
         Ok(())
     }
 }
@@ -306,7 +306,7 @@ impl NodeObject {
         (self.version, self.registered) = (version, now);
     }
 
-    fn is(&mut self, ready: NodeReady, now: Time) {
+    fn set_ready(&mut self, ready: NodeReady, now: Time) {
         if self.ready != ready {
             (self.ready, self.ready_since) = (ready, now);
         }

@@ -12,20 +12,20 @@ use crate::world::ids::PodId;
 use crate::world::spec::UnhealthyEviction;
 
 /// All evictions are refused while `disruptedPods` has more entries than this (`MaxDisruptedPodSize`).
-const DISRUPTED_MAX: usize = 2000;
+const MAX_DISRUPTED_PODS: usize = 2000;
 
 /// Which evictions bypass PodDisruptionBudgets. This depends on the API server's version.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Evictions {
+pub(super) struct PdbBypassRules {
     pending_passes: bool,
     unready_passes: bool,
     /// `unhealthyPodEvictionPolicy` is honoured.
     knows_policy: bool,
 }
 
-impl Evictions {
-    pub(super) fn of(behaviour: &Behaviour) -> Evictions {
-        Evictions {
+impl PdbBypassRules {
+    pub(super) fn of(behaviour: &Behaviour) -> PdbBypassRules {
+        PdbBypassRules {
             pending_passes: behaviour.pending_passes_budgets,
             unready_passes: behaviour.unready_passes_budgets,
             knows_policy: behaviour.unhealthy_eviction_policy,
@@ -33,7 +33,7 @@ impl Evictions {
     }
 
     /// Whether a pod can be evicted without checking PodDisruptionBudgets.
-    fn pass(self, pod: &PodObject) -> bool {
+    fn bypasses_pdbs(self, pod: &PodObject) -> bool {
         let by_phase = match pod.phase {
             Phase::Succeeded | Phase::Failed => true,
             Phase::Pending => self.pending_passes,
@@ -50,7 +50,7 @@ impl Store {
             return Err(ApiError::NotFound);
         }
         let budgets = &self.app_facts[object.app].budgets;
-        if self.evictions.pass(&object) || budgets.is_empty() {
+        if self.evictions.bypasses_pdbs(&object) || budgets.is_empty() {
             return self.delete_pod(pod, grace, now);
         }
         let [budget] = budgets[..] else { return Err(ApiError::SeveralBudgets) };
@@ -66,7 +66,7 @@ impl Store {
                 return self.delete_pod(pod, grace, now);
             }
         }
-        if status.disrupted.len() > DISRUPTED_MAX {
+        if status.disrupted.len() > MAX_DISRUPTED_PODS {
             return Err(ApiError::Forbidden);
         }
         if status.allowed == 0 {
@@ -76,11 +76,11 @@ impl Store {
             status.allowed -= 1;
             status.disrupted.push(Disrupted { pod, at: now });
         });
-        self.touch(Touched::Budget(budget));
+        self.record_change(Touched::Budget(budget));
         self.delete_pod(pod, grace, now)
     }
 
-    pub(super) fn budget_status(&mut self, change: &Change) -> Result<(), ApiError> {
+    pub(super) fn update_pdb_status(&mut self, change: &Change) -> Result<(), ApiError> {
         let Change::BudgetStatus { budget, allowed, healthy, desired, expected, disrupted, known } = change else {
             return Err(ApiError::NotFound);
         };
@@ -95,7 +95,7 @@ impl Store {
             disrupted: disrupted.clone(),
         };
         self.budgets.change(*budget, self.revision, |current| *current = status);
-        self.touch(Touched::Budget(*budget));
+        self.record_change(Touched::Budget(*budget));
         Ok(())
     }
 }
@@ -110,7 +110,7 @@ mod tests {
     use crate::world::testkit::small_spec;
 
     /// Builds a store with one running pod and one PodDisruptionBudget per policy, each allowing `allowed` disruptions.
-    fn store(policies: &[UnhealthyEviction], allowed: u32, ready: bool) -> (Store, PodId) {
+    fn store_with_pdbs(policies: &[UnhealthyEviction], allowed: u32, ready: bool) -> (Store, PodId) {
         let mut spec = small_spec();
         let budget = |unhealthy: &UnhealthyEviction| BudgetSpec {
             name: "web".to_owned(),
@@ -143,7 +143,7 @@ mod tests {
         (store, pod)
     }
 
-    fn version(minor: u16) -> Behaviour {
+    fn behaviour_of_minor(minor: u16) -> Behaviour {
         Behaviour::of(Version::new(1, minor, 0))
     }
 
@@ -153,13 +153,13 @@ mod tests {
 
     /// Source: `pkg/registry/core/pod/storage/eviction.go`, `checkAndDecrement`.
     #[test]
-    fn a_granted_eviction_takes_one_from_the_budget_until_it_is_spent() {
-        let (mut store, pod) = store(&[UnhealthyEviction::IfHealthyBudget], 1, true);
+    fn each_eviction_decrements_disruptions_allowed_until_it_is_zero() {
+        let (mut store, pod) = store_with_pdbs(&[UnhealthyEviction::IfHealthyBudget], 1, true);
         assert_eq!(evict(&mut store, pod), Ok(()));
         let status = store.budgets().now(BudgetId(0));
         assert_eq!((status.allowed, status.disrupted.len()), (0, 1));
         assert!(store.pods().now(pod).deleting.is_some());
-        let (mut spent, pod) = self::store(&[UnhealthyEviction::IfHealthyBudget], 0, true);
+        let (mut spent, pod) = self::store_with_pdbs(&[UnhealthyEviction::IfHealthyBudget], 0, true);
         assert_eq!(evict(&mut spent, pod), Err(ApiError::TooManyRequests));
         assert!(spent.pods().now(pod).deleting.is_none(), "a refused eviction changes nothing");
     }
@@ -167,40 +167,40 @@ mod tests {
     /// Source: `pkg/registry/core/pod/storage/eviction.go`: more than one PodDisruptionBudget is an internal server
     /// error.
     #[test]
-    fn two_budgets_on_one_pod_refuse_for_ever_and_a_plain_delete_passes() {
+    fn a_pod_with_two_pdbs_cannot_be_evicted_but_can_be_deleted() {
         let both = [UnhealthyEviction::IfHealthyBudget; 2];
-        let (mut store, pod) = store(&both, 5, true);
+        let (mut store, pod) = store_with_pdbs(&both, 5, true);
         assert_eq!(evict(&mut store, pod), Err(ApiError::SeveralBudgets));
         assert!(store.apply(&Change::DeletePod { pod, grace: None }, Time::ZERO).is_ok());
     }
 
     /// Source: KEP-3017, enabled by default from 1.27.
     #[test]
-    fn a_pod_that_is_not_ready_always_goes_under_the_policy_that_says_so_from_1_27() {
-        let (mut store, pod) = store(&[UnhealthyEviction::AlwaysAllow], 0, false);
-        store.evicts_as(&version(26));
+    fn always_allow_lets_an_unready_pod_be_evicted_from_1_27() {
+        let (mut store, pod) = store_with_pdbs(&[UnhealthyEviction::AlwaysAllow], 0, false);
+        store.evicts_as(&behaviour_of_minor(26));
         assert_eq!(evict(&mut store, pod), Err(ApiError::TooManyRequests));
-        store.evicts_as(&version(27));
+        store.evicts_as(&behaviour_of_minor(27));
         assert_eq!(evict(&mut store, pod), Ok(()));
     }
 
     /// Source: `pkg/registry/core/pod/storage/eviction.go`: pending, finished and terminating pods are deleted without
     /// checking PodDisruptionBudgets.
     #[test]
-    fn a_terminating_pod_is_past_all_budgets() {
-        let (mut store, pod) = store(&[UnhealthyEviction::IfHealthyBudget], 1, true);
-        store.evicts_as(&version(20));
+    fn evicting_a_terminating_pod_bypasses_pdbs() {
+        let (mut store, pod) = store_with_pdbs(&[UnhealthyEviction::IfHealthyBudget], 1, true);
+        store.evicts_as(&behaviour_of_minor(20));
         assert_eq!(evict(&mut store, pod), Ok(()));
         assert_eq!(evict(&mut store, pod), Ok(()), "asked again, with nothing left in the budget");
     }
 
     /// Source: kubernetes PR 94381. Before it, eviction ignored the pod's own readiness.
     #[test]
-    fn up_to_1_19_a_pod_that_is_not_ready_needs_the_budget_as_any_other() {
+    fn up_to_1_19_evicting_an_unready_pod_needs_an_allowed_disruption() {
         for (minor, answer) in [(19, Err(ApiError::TooManyRequests)), (20, Ok(()))] {
-            let (mut store, pod) = store(&[UnhealthyEviction::IfHealthyBudget], 0, false);
+            let (mut store, pod) = store_with_pdbs(&[UnhealthyEviction::IfHealthyBudget], 0, false);
             store.budgets.change(BudgetId(0), Revision(9), |status| status.healthy = 1);
-            store.evicts_as(&version(minor));
+            store.evicts_as(&behaviour_of_minor(minor));
             assert_eq!(evict(&mut store, pod), answer, "1.{minor}");
         }
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::Store;
 use crate::base::Id;
 use crate::world::ids::{AppId, PodId};
-use crate::world::spec::{Health, Quota};
+use crate::world::spec::{PodHealth, Quota};
 
 /// A pod that is one of the scenario's unhealthy pods, or the replacement of one.
 #[derive(Clone, Copy, Debug)]
@@ -17,18 +17,18 @@ pub(super) struct UnhealthyPod {
 
 impl Store {
     /// Whether this pod becomes Ready, stays unready or never starts once it is scheduled.
-    pub(crate) fn health(&self, pod: PodId) -> Health {
+    pub(crate) fn pod_health(&self, pod: PodId) -> PodHealth {
         match self.unhealthy.binary_search_by_key(&pod, |unhealthy| unhealthy.pod) {
-            Ok(at) => self.layout.app(self.pods.app(pod)).pods[self.unhealthy[at].listed].health,
-            Err(_) => Health::Ready,
+            Ok(at) => self.layout.workload(self.pods.app(pod)).pods[self.unhealthy[at].listed].health,
+            Err(_) => PodHealth::Ready,
         }
     }
 
     /// Marks a new pod as unhealthy if it takes the place of an unhealthy one. If no scheduled pod of the workload was
     /// healthy at the start, the cause is assumed to be in the pod template, so every new pod is unhealthy.
     pub(super) fn inherit_health(&mut self, pod: PodId, app: AppId, ordinal: Option<u32>) {
-        let initial = &self.layout.app(app).pods;
-        let mut unhealthy = (0..initial.len()).filter(|at| initial[*at].health != Health::Ready).peekable();
+        let initial = &self.layout.workload(app).pods;
+        let mut unhealthy = (0..initial.len()).filter(|at| initial[*at].health != PodHealth::Ready).peekable();
         let Some(&first) = unhealthy.peek() else { return };
         let is_held = |listed: usize| {
             let holds = |other: &UnhealthyPod| other.listed == listed && self.pods.app(other.pod) == app;
@@ -38,16 +38,16 @@ impl Store {
             Some(ordinal) => unhealthy.find(|listed| *listed == ordinal as usize),
             None => unhealthy.find(|listed| !is_held(*listed)),
         };
-        let none_healthy = initial.iter().all(|pod| pod.is_pending || pod.health != Health::Ready);
+        let none_healthy = initial.iter().all(|pod| pod.is_pending || pod.health != PodHealth::Ready);
         if let Some(listed) = vacant.or(none_healthy.then_some(first)) {
             self.unhealthy.push(UnhealthyPod { pod, listed });
         }
     }
 
     /// Makes an initial pod, and its replacements, never start.
-    pub(crate) fn keep_from_starting(&mut self, pod: PodId, listed: usize) {
+    pub(crate) fn mark_never_starting(&mut self, pod: PodId, listed: usize) {
         let app = self.pods.app(pod);
-        Arc::make_mut(&mut self.layout).apps[app.index()].pods[listed].health = Health::NotStarting;
+        Arc::make_mut(&mut self.layout).apps[app.index()].pods[listed].health = PodHealth::NotStarting;
         match self.unhealthy.binary_search_by_key(&pod, |unhealthy| unhealthy.pod) {
             Ok(at) => self.unhealthy[at].listed = listed,
             Err(at) => self.unhealthy.insert(at, UnhealthyPod { pod, listed }),
@@ -57,7 +57,7 @@ impl Store {
     /// The quota that one more pod of this workload would exceed. Terminating pods still count, and the pods that the
     /// scenario lists were admitted earlier. Source: kubernetes `pkg/quota/v1/evaluator/core/pods.go`, `QuotaV1Pod`.
     pub(crate) fn exceeded_quota(&self, app: AppId) -> Option<&Quota> {
-        if (self.app_facts[app].created as usize) < self.layout.app(app).pods.len() {
+        if (self.app_facts[app].created as usize) < self.layout.workload(app).pods.len() {
             return None;
         }
         self.layout.quotas.iter().find(|quota| {

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use crate::base::room::push_within;
+use crate::base::vec_growth::push_to_bounded_queue;
 use crate::base::{Id, IdVec};
 
 /// A revision of the store: the number of writes committed so far.
@@ -10,7 +10,7 @@ use crate::base::{Id, IdVec};
 pub struct Revision(pub u64);
 
 /// Narrows a revision to 32 bits. This is safe because `limits.events` caps a run's events, and therefore its writes.
-pub(super) fn short(revision: Revision) -> u32 {
+pub(super) fn narrow_revision(revision: Revision) -> u32 {
     u32::try_from(revision.0).unwrap_or(u32::MAX)
 }
 
@@ -23,14 +23,14 @@ pub(super) const NO_OLDER: u32 = u32::MAX;
 /// revision takes a step or two through that log. A read of the current value is a plain vector access.
 #[derive(Clone, Debug)]
 pub struct Versions<I, T> {
-    current: IdVec<I, Slot<T>>,
-    old: VecDeque<Old<T>>,
+    current: IdVec<I, CurrentVersion<T>>,
+    old: VecDeque<OldVersion<T>>,
     /// Log position of the front of `old`.
     dropped: u32,
 }
 
 #[derive(Clone, Debug)]
-struct Slot<T> {
+struct CurrentVersion<T> {
     value: T,
     /// The revision that wrote this value.
     since: u32,
@@ -38,7 +38,7 @@ struct Slot<T> {
 }
 
 #[derive(Clone, Debug)]
-struct Old<T> {
+struct OldVersion<T> {
     value: T,
     since: u32,
     older: u32,
@@ -46,7 +46,7 @@ struct Old<T> {
 
 /// Number of old versions kept per object kind. A watcher that lags further must relist, as with the API server's
 /// bounded watch cache (kube-apiserver `cacher.go`).
-pub(super) const WINDOW: usize = 16_384;
+pub(super) const HISTORY_WINDOW: usize = 16_384;
 
 impl<I: Id, T: Clone> Versions<I, T> {
     /// Creates an empty collection.
@@ -55,20 +55,24 @@ impl<I: Id, T: Clone> Versions<I, T> {
     }
     /// Adds an object that exists from revision `at`.
     pub fn create(&mut self, value: T, at: Revision) -> I {
-        self.current.push(Slot { value, since: short(at), older: NO_OLDER })
+        self.current.push(CurrentVersion { value, since: narrow_revision(at), older: NO_OLDER })
     }
     /// Changes an object at revision `at`. Its old value stays readable at earlier revisions.
     pub fn change(&mut self, id: I, at: Revision, change: impl FnOnce(&mut T)) {
         let slot = &mut self.current[id];
-        if slot.since < short(at) {
-            if self.old.len() == WINDOW {
+        if slot.since < narrow_revision(at) {
+            if self.old.len() == HISTORY_WINDOW {
                 self.old.pop_front();
                 self.dropped += 1;
             }
             let position = self.dropped + self.old.len() as u32;
-            push_within(&mut self.old, WINDOW, Old { value: slot.value.clone(), since: slot.since, older: slot.older });
+            push_to_bounded_queue(
+                &mut self.old,
+                HISTORY_WINDOW,
+                OldVersion { value: slot.value.clone(), since: slot.since, older: slot.older },
+            );
             slot.older = position;
-            slot.since = short(at);
+            slot.since = narrow_revision(at);
         }
         change(&mut slot.value);
     }
@@ -83,13 +87,13 @@ impl<I: Id, T: Clone> Versions<I, T> {
     /// The object's value as of revision `cursor`, or `None` if it did not exist yet.
     pub fn at(&self, id: I, cursor: Revision) -> Option<&T> {
         let slot = &self.current[id];
-        if slot.since <= short(cursor) {
+        if slot.since <= narrow_revision(cursor) {
             return Some(&slot.value);
         }
         let mut position = slot.older;
         while position != NO_OLDER && position >= self.dropped {
             let old = &self.old[(position - self.dropped) as usize];
-            if old.since <= short(cursor) {
+            if old.since <= narrow_revision(cursor) {
                 return Some(&old.value);
             }
             position = old.older;
@@ -122,7 +126,7 @@ mod tests {
     use crate::world::ids::SetId;
 
     #[test]
-    fn a_watcher_reads_the_version_its_cursor_stands_at() {
+    fn a_watcher_reads_the_version_at_its_own_revision() {
         let mut objects: Versions<SetId, &str> = Versions::new();
         let pod = objects.create("created", Revision(2));
         objects.change(pod, Revision(4), |value| *value = "bound");

@@ -2,20 +2,20 @@
 
 use std::collections::VecDeque;
 
-use super::history::short;
+use super::history::narrow_revision;
 use super::{Revision, Touched};
 use crate::base::IdVec;
-use crate::base::room::push_within;
+use crate::base::vec_growth::push_to_bounded_queue;
 use crate::world::ids::{NodeId, PodId};
 
 /// Number of log entries kept. It must not exceed the number of old object versions kept, so that a watcher that can
 /// resume can also read every version it missed.
-const WINDOW: usize = super::history::WINDOW;
+const LOG_WINDOW: usize = super::history::HISTORY_WINDOW;
 
 /// A bounded log, oldest first.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Log {
-    entries: VecDeque<Entry>,
+pub(super) struct ChangeLog {
+    entries: VecDeque<LogEntry>,
     /// Number of entries dropped from the front.
     dropped: u32,
     /// The newest revision that has had entries dropped.
@@ -23,61 +23,61 @@ pub(super) struct Log {
     /// The revision of the last compaction. Watchers at an earlier revision must relist.
     compacted: Revision,
     /// The newest entry for each node or its pods. Entries are chained per node because a kubelet watches only these.
-    of_node: IdVec<NodeId, Link>,
+    of_node: IdVec<NodeId, EntryRef>,
     /// A separate (revision, pod) log of endpoint changes, which are all that kube-proxy watches.
     endpoints: VecDeque<(u32, PodId)>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Entry {
+struct LogEntry {
     revision: u32,
     touched: Touched,
     /// The previous entry for the same node.
-    older: Link,
+    older: EntryRef,
 }
 
 /// A reference to a log entry, used to chain the entries of one node.
 #[derive(Clone, Copy, Debug)]
-struct Link {
+struct EntryRef {
     place: u32,
     revision: u32,
 }
 
-impl Link {
+impl EntryRef {
     /// Sentinel for "no entry".
-    const NONE: Link = Link { place: u32::MAX, revision: 0 };
+    const NONE: EntryRef = EntryRef { place: u32::MAX, revision: 0 };
 }
 
-impl Log {
+impl ChangeLog {
     /// Creates an empty log that starts at revision `begin`.
-    pub(super) fn new(begin: Revision) -> Log {
-        Log { forgotten: begin, ..Log::default() }
+    pub(super) fn new(begin: Revision) -> ChangeLog {
+        ChangeLog { forgotten: begin, ..ChangeLog::default() }
     }
 
     /// Adds an empty entry chain for a new node.
     pub(super) fn add_node(&mut self) {
-        self.of_node.push(Link::NONE);
+        self.of_node.push(EntryRef::NONE);
     }
 
     /// Records that `revision` modified an object. `node` is the node whose kubelet watches that object.
     pub(super) fn push(&mut self, revision: Revision, touched: Touched, node: Option<NodeId>) {
-        let revision = short(revision);
+        let revision = narrow_revision(revision);
         if let Touched::Endpoint(pod) = touched {
-            if self.endpoints.len() == WINDOW {
+            if self.endpoints.len() == LOG_WINDOW {
                 self.endpoints.pop_front();
             }
-            push_within(&mut self.endpoints, WINDOW, (revision, pod));
+            push_to_bounded_queue(&mut self.endpoints, LOG_WINDOW, (revision, pod));
         }
-        if self.entries.len() == WINDOW
+        if self.entries.len() == LOG_WINDOW
             && let Some(entry) = self.entries.pop_front()
         {
             self.dropped += 1;
             self.forgotten = Revision(entry.revision.into());
         }
         let place = self.dropped + self.entries.len() as u32;
-        let newest = Link { place, revision };
-        let older = node.map_or(Link::NONE, |node| std::mem::replace(&mut self.of_node[node], newest));
-        push_within(&mut self.entries, WINDOW, Entry { revision, touched, older });
+        let newest = EntryRef { place, revision };
+        let older = node.map_or(EntryRef::NONE, |node| std::mem::replace(&mut self.of_node[node], newest));
+        push_to_bounded_queue(&mut self.entries, LOG_WINDOW, LogEntry { revision, touched, older });
     }
 
     /// Drops all entries up to `revision`, so that no watch can resume from an earlier one.
@@ -89,25 +89,25 @@ impl Log {
     }
 
     /// Whether a watcher at `from` can resume.
-    pub(super) fn reaches_back(&self, from: Revision) -> bool {
+    pub(super) fn can_resume_from(&self, from: Revision) -> bool {
         from >= self.forgotten
     }
 
     /// The objects modified after `from`, up to and including `to`.
     #[inline]
-    pub(super) fn between(&self, from: Revision, to: Revision) -> impl Iterator<Item = Touched> + '_ {
-        let (from, to) = (short(from), short(to));
-        let later = newest(&self.entries, move |entry| entry.revision > from);
+    pub(super) fn changes_between(&self, from: Revision, to: Revision) -> impl Iterator<Item = Touched> + '_ {
+        let (from, to) = (narrow_revision(from), narrow_revision(to));
+        let later = suffix_where(&self.entries, move |entry| entry.revision > from);
         later.take_while(move |entry| entry.revision <= to).map(|entry| entry.touched)
     }
 
-    /// Like `between`, but only for one node and its pods. However old `from` is, returns `None` only if the log was
-    /// compacted since or one of those entries was dropped.
-    pub(super) fn between_on(&self, node: NodeId, from: Revision, to: Revision) -> Option<Vec<Touched>> {
+    /// Like `changes_between`, but only for one node and its pods. However old `from` is, returns `None` only if the
+    /// log was compacted since or one of those entries was dropped.
+    pub(super) fn node_changes_between(&self, node: NodeId, from: Revision, to: Revision) -> Option<Vec<Touched>> {
         if from < self.compacted {
             return None;
         }
-        let (from, to) = (short(from), short(to));
+        let (from, to) = (narrow_revision(from), narrow_revision(to));
         let mut found = Vec::new();
         let mut link = self.of_node[node];
         while link.revision > from {
@@ -122,9 +122,9 @@ impl Log {
     }
 
     /// Pods whose endpoint changed after `from`, up to and including `to`. May contain duplicates.
-    pub(super) fn endpoints_between(&self, from: Revision, to: Revision) -> impl Iterator<Item = PodId> + '_ {
-        let (from, to) = (short(from), short(to));
-        let later = newest(&self.endpoints, move |(revision, _)| *revision > from);
+    pub(super) fn endpoint_changes_between(&self, from: Revision, to: Revision) -> impl Iterator<Item = PodId> + '_ {
+        let (from, to) = (narrow_revision(from), narrow_revision(to));
+        let later = suffix_where(&self.endpoints, move |(revision, _)| *revision > from);
         later.take_while(move |(revision, _)| *revision <= to).map(|(_, pod)| *pod)
     }
 }
@@ -132,7 +132,7 @@ impl Log {
 /// Returns the suffix of `items` for which `is_new` holds. Uses a galloping search from the end, because most watchers
 /// are nearly up to date.
 #[inline]
-fn newest<T>(items: &VecDeque<T>, is_new: impl Fn(&T) -> bool) -> impl Iterator<Item = &T> {
+fn suffix_where<T>(items: &VecDeque<T>, is_new: impl Fn(&T) -> bool) -> impl Iterator<Item = &T> {
     let (mut start, mut step) = (items.len(), 1);
     let goes_back = |start: usize, step: usize| start >= step && is_new(&items[start - step]);
     while goes_back(start, step) {
@@ -150,37 +150,42 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_s_entries_are_found_among_all_others_oldest_first() {
-        let mut log = Log::new(Revision(1));
+    fn the_entries_of_one_node_are_returned_oldest_first() {
+        let mut log = ChangeLog::new(Revision(1));
         (0..2).for_each(|_| log.add_node());
         let pods: Vec<Touched> = (0..4).map(|pod| Touched::Pod(PodId(pod))).collect();
         log.push(Revision(2), pods[0], Some(NodeId(0)));
         log.push(Revision(3), pods[1], Some(NodeId(1)));
         log.push(Revision(4), pods[2], Some(NodeId(0)));
         log.push(Revision(5), pods[3], None);
-        let on = |log: &Log, node, from, to| log.between_on(NodeId(node), Revision(from), Revision(to));
+        let on = |log: &ChangeLog, node, from, to| log.node_changes_between(NodeId(node), Revision(from), Revision(to));
         assert_eq!(on(&log, 0, 1, 5), Some(vec![pods[0], pods[2]]));
         assert_eq!(on(&log, 0, 2, 5), Some(vec![pods[2]]));
         assert_eq!(on(&log, 0, 1, 3), Some(vec![pods[0]]));
-        assert_eq!(log.between(Revision(2), Revision(4)).collect::<Vec<_>>(), [pods[1], pods[2]]);
+        assert_eq!(log.changes_between(Revision(2), Revision(4)).collect::<Vec<_>>(), [pods[1], pods[2]]);
         log.compact(Revision(5));
-        assert!(!log.reaches_back(Revision(4)) && log.reaches_back(Revision(5)));
+        assert!(!log.can_resume_from(Revision(4)) && log.can_resume_from(Revision(5)));
         assert_eq!((on(&log, 0, 5, 9), on(&log, 0, 2, 9)), (Some(Vec::new()), None));
         log.push(Revision(6), pods[1], Some(NodeId(0)));
         assert_eq!(on(&log, 0, 5, 9), Some(vec![pods[1]]));
     }
 
     #[test]
-    fn what_has_left_the_window_is_forgotten() {
-        let mut log = Log::new(Revision(1));
+    fn entries_older_than_the_window_are_dropped() {
+        let mut log = ChangeLog::new(Revision(1));
         (0..2).for_each(|_| log.add_node());
         log.push(Revision(1), Touched::Node(NodeId(1)), Some(NodeId(1)));
-        for revision in 2..WINDOW as u64 + 12 {
+        for revision in 2..LOG_WINDOW as u64 + 12 {
             log.push(Revision(revision), Touched::Node(NodeId(0)), Some(NodeId(0)));
         }
-        assert!(!log.reaches_back(Revision(10)) && log.reaches_back(Revision(11)));
-        let on = |node, from| log.between_on(NodeId(node), Revision(from), Revision(u64::MAX)).map(|all| all.len());
-        assert_eq!((on(0, 11), log.between(Revision(11), Revision(u64::MAX)).count()), (Some(WINDOW), WINDOW));
+        assert!(!log.can_resume_from(Revision(10)) && log.can_resume_from(Revision(11)));
+        let on = |node, from| {
+            log.node_changes_between(NodeId(node), Revision(from), Revision(u64::MAX)).map(|all| all.len())
+        };
+        assert_eq!(
+            (on(0, 11), log.changes_between(Revision(11), Revision(u64::MAX)).count()),
+            (Some(LOG_WINDOW), LOG_WINDOW)
+        );
         assert_eq!((on(0, 10), on(1, 1), on(1, 0)), (None, Some(0), None), "a quiet node has missed nothing");
     }
 }

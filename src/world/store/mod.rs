@@ -5,27 +5,27 @@
 
 mod apply;
 mod change;
-mod disks;
 mod evict;
 mod health;
 mod history;
+mod local_volumes;
 mod log;
 mod objects;
 mod pods;
 
 pub use change::{ApiError, Change, Delivery};
-pub use disks::LocalVolume;
 pub use history::{Revision, Versions};
+pub use local_volumes::LocalVolume;
 pub use objects::*;
 pub use pods::Pods;
 
 use std::sync::Arc;
 
-use crate::base::{Id, IdVec, Name, Shared};
+use crate::base::{CopyOnWrite, Id, IdVec, Name};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, BudgetId, NodeId, PodId, PoolId, SetId, VolumeId, ZoneId};
-use crate::world::spec::{Layout, Site, Spec};
-use log::Log;
+use crate::world::spec::{ClusterLayout, NodeSite, Spec};
+use log::ChangeLog;
 
 /// The object that a committed write modified. Watchers are notified according to its kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,7 +50,7 @@ pub enum Touched {
 
 /// Per-workload data needed to admit writes.
 #[derive(Clone, Debug)]
-struct AppFacts {
+struct WorkloadInfo {
     /// Whether the workload is a StatefulSet.
     stateful: bool,
     /// The id of the workload's first volume. The others have consecutive ids.
@@ -63,7 +63,7 @@ struct AppFacts {
 
 /// Immutable PodDisruptionBudget settings needed to admit evictions.
 #[derive(Clone, Copy, Debug)]
-struct BudgetFacts {
+struct PdbSettings {
     unhealthy: crate::world::spec::UnhealthyEviction,
 }
 
@@ -71,16 +71,16 @@ struct BudgetFacts {
 #[derive(Clone, Debug)]
 pub struct Store {
     revision: Revision,
-    log: Log,
+    log: ChangeLog,
     /// Pods and their EndpointSlice entries.
     pods: Pods,
     /// Node objects, indexed by instance.
-    nodes: Shared<Versions<NodeId, NodeObject>>,
+    nodes: CopyOnWrite<Versions<NodeId, NodeObject>>,
     budgets: Versions<BudgetId, BudgetObject>,
-    sets: Shared<Versions<SetId, SetObject>>,
-    deployments: Shared<Versions<AppId, DeploymentObject>>,
+    sets: CopyOnWrite<Versions<SetId, SetObject>>,
+    deployments: CopyOnWrite<Versions<AppId, DeploymentObject>>,
     /// The selector and traffic weights of each workload's Service.
-    routes: Shared<Versions<AppId, RouteObject>>,
+    routes: CopyOnWrite<Versions<AppId, RouteObject>>,
     leases: [LeaseObject; 2],
     lease_since: [Revision; 2],
     /// Volumes are not versioned: there are few, and their watchers are notified of each change and read the latest
@@ -89,19 +89,19 @@ pub struct Store {
     /// Local volumes, by workload.
     local: IdVec<AppId, Vec<Option<LocalVolume>>>,
     /// Each node's zone.
-    zones: Shared<IdVec<NodeId, ZoneId>>,
+    zones: CopyOnWrite<IdVec<NodeId, ZoneId>>,
     /// The ordinal of each StatefulSet pod and the node id of each DaemonSet pod, in order of creation.
     indices: Vec<(PodId, u32)>,
     /// Existing pods by workload, in order of creation.
     of_app: IdVec<AppId, Vec<PodId>>,
     /// Existing pods by node.
     on_node: IdVec<NodeId, Vec<PodId>>,
-    app_facts: IdVec<AppId, AppFacts>,
-    budget_facts: IdVec<BudgetId, BudgetFacts>,
+    app_facts: IdVec<AppId, WorkloadInfo>,
+    budget_facts: IdVec<BudgetId, PdbSettings>,
     /// Eviction rules of the API server version that handles the current request.
-    evictions: evict::Evictions,
+    evictions: evict::PdbBypassRules,
     /// Node labels and taints, scheduling constraints and quotas.
-    layout: Arc<Layout>,
+    layout: Arc<ClusterLayout>,
     /// Pods that never become Ready, in order of creation.
     unhealthy: Vec<health::UnhealthyPod>,
 }
@@ -112,29 +112,29 @@ impl Store {
         Store::with_layout(spec, Arc::default())
     }
 
-    pub(crate) fn with_layout(spec: &Spec, layout: Arc<Layout>) -> Store {
+    pub(crate) fn with_layout(spec: &Spec, layout: Arc<ClusterLayout>) -> Store {
         let mut store = Store {
             layout,
             unhealthy: Vec::new(),
             revision: Revision(1),
-            log: Log::new(Revision(1)),
+            log: ChangeLog::new(Revision(1)),
             pods: Pods::default(),
-            nodes: Shared::default(),
+            nodes: CopyOnWrite::default(),
             budgets: Versions::new(),
-            sets: Shared::default(),
-            deployments: Shared::default(),
-            routes: Shared::default(),
+            sets: CopyOnWrite::default(),
+            deployments: CopyOnWrite::default(),
+            routes: CopyOnWrite::default(),
             leases: [LeaseObject::default(); 2],
             lease_since: [Revision(1); 2],
             volumes: IdVec::new(),
-            local: spec.apps.iter().map(disks::of).collect(),
-            zones: Shared::default(),
+            local: spec.apps.iter().map(local_volumes::unprovisioned_volumes).collect(),
+            zones: CopyOnWrite::default(),
             indices: Vec::new(),
             of_app: IdVec::new(),
             on_node: IdVec::new(),
             app_facts: IdVec::new(),
             budget_facts: IdVec::new(),
-            evictions: evict::Evictions::of(&Behaviour::of(spec.control_plane.from)),
+            evictions: evict::PdbBypassRules::of(&Behaviour::of(spec.control_plane.from)),
         };
         let mut budgets_of: IdVec<AppId, Vec<BudgetId>> = spec.apps.ids().map(|_| Vec::new()).collect();
         for (index, budget) in spec.budgets.iter().enumerate() {
@@ -143,8 +143,8 @@ impl Store {
         budgets_of.iter_mut().for_each(Vec::dedup);
         for (app, asked) in spec.apps.entries() {
             let name = Name::new(&asked.name);
-            store.pods.add_app(name, asked.grace);
-            let set = store.new_set(SetObject { app, template: 0, replicas: asked.replicas });
+            store.pods.add_workload(name, asked.grace);
+            let set = store.add_replica_set(SetObject { app, template: 0, replicas: asked.replicas });
             let deployment = DeploymentObject { replicas: asked.replicas, template: 0, sets: vec![set], stalls: false };
             store.deployments.create(deployment, Revision(1));
             store.routes.create(RouteObject::default(), Revision(1));
@@ -154,21 +154,21 @@ impl Store {
             let of_zone = asked.volume.filter(|volume| !volume.on_node);
             let count = of_zone.map_or(0, |_| if stateful { asked.replicas } else { 1 });
             let volumes = (0..count).map(|_| store.volumes.push(VolumeObject::default())).min();
-            store.app_facts.push(AppFacts { stateful, volumes, budgets, created: 0 });
+            store.app_facts.push(WorkloadInfo { stateful, volumes, budgets, created: 0 });
         }
         for budget in &spec.budgets {
             store.budgets.create(BudgetObject::default(), Revision(1));
-            store.budget_facts.push(BudgetFacts { unhealthy: budget.unhealthy });
+            store.budget_facts.push(PdbSettings { unhealthy: budget.unhealthy });
         }
         store
     }
 
-    pub(crate) fn layout(&self) -> &Layout {
+    pub(crate) fn layout(&self) -> &ClusterLayout {
         &self.layout
     }
     /// Whether the labels and taints of a node in this pool allow a workload's pods.
-    pub(crate) fn allows(&self, spec: &Spec, app: AppId, node: NodeId, pool: Option<PoolId>) -> bool {
-        self.layout.allows(spec, app, Site { node: Some(node), pool, zone: self.zones[node] })
+    pub(crate) fn node_allows(&self, spec: &Spec, app: AppId, node: NodeId, pool: Option<PoolId>) -> bool {
+        self.layout.node_allows(spec, app, NodeSite { node: Some(node), pool, zone: self.zones[node] })
     }
     /// The newest revision.
     pub fn revision(&self) -> Revision {
@@ -261,36 +261,36 @@ impl Store {
     }
     /// Whether a watch can resume from revision `from`. If not, the watcher must relist.
     pub fn reaches_back(&self, from: Revision) -> bool {
-        self.log.reaches_back(from)
+        self.log.can_resume_from(from)
     }
     /// The objects modified after `from`, up to and including `to`, oldest first. Returns `None` if `from` is too old,
     /// in which case the watcher must relist (410 Gone).
     #[inline]
     pub fn touched(&self, from: Revision, to: Revision) -> Option<impl Iterator<Item = Touched> + '_> {
-        self.reaches_back(from).then(|| self.log.between(from, to))
+        self.reaches_back(from).then(|| self.log.changes_between(from, to))
     }
 
     /// The objects that the latest write modified, limited to those that fit in the change log.
     #[inline]
-    pub(crate) fn last_touched(&self) -> impl Iterator<Item = Touched> + '_ {
-        self.log.between(Revision(self.revision.0 - 1), self.revision)
+    pub(crate) fn last_modified(&self) -> impl Iterator<Item = Touched> + '_ {
+        self.log.changes_between(Revision(self.revision.0 - 1), self.revision)
     }
 
     /// Pods whose endpoint changed after `from`, up to and including `to`, oldest first and possibly with duplicates.
     /// Read their endpoints at `to`. Covers the same history as `touched`.
     pub fn endpoints_touched(&self, from: Revision, to: Revision) -> impl Iterator<Item = PodId> + '_ {
-        self.log.endpoints_between(from, to)
+        self.log.endpoint_changes_between(from, to)
     }
 
     /// Applies the eviction rules of this API server version to subsequent evictions.
     pub fn evicts_as(&mut self, behaviour: &Behaviour) {
-        self.evictions = evict::Evictions::of(behaviour);
+        self.evictions = evict::PdbBypassRules::of(behaviour);
     }
 
     /// The changes to a node and its pods after `from`, up to and including `to`, oldest first. Returns `None` only if
     /// some of those changes were dropped from the log: unrelated writes never make an open watch too old.
     pub fn touched_on(&self, node: NodeId, from: Revision, to: Revision) -> Option<Vec<Touched>> {
-        self.log.between_on(node, from, to)
+        self.log.node_changes_between(node, from, to)
     }
 
     /// Adds a slot for an instance that may register as a Node later. An instance and its Node object have the same id.
@@ -318,12 +318,12 @@ impl Store {
         self.deployments.change(app, at, |object| *object = then);
     }
 
-    fn new_set(&mut self, set: SetObject) -> SetId {
-        self.pods.add_set(set.app);
+    fn add_replica_set(&mut self, set: SetObject) -> SetId {
+        self.pods.add_replica_set(set.app);
         self.sets.create(set, self.revision)
     }
 
-    fn touch(&mut self, touched: Touched) {
+    fn record_change(&mut self, touched: Touched) {
         let node = match touched {
             Touched::Pod(pod) => self.pods.now(pod).node,
             Touched::Node(node) => Some(node),
@@ -345,14 +345,14 @@ mod tests {
     use crate::world::testkit::small_spec;
 
     #[test]
-    fn a_write_that_is_larger_than_the_window_still_says_whom_it_concerns() {
+    fn a_write_larger_than_the_change_log_still_reports_modified_objects() {
         let mut store = Store::new(&small_spec());
-        for _ in 0..=history::WINDOW {
+        for _ in 0..=history::HISTORY_WINDOW {
             store.apply(&Change::CreatePod { set: SetId(0) }, Time::ZERO).unwrap();
         }
         let (before, pods) = (store.revision(), store.pods().ids().map(|pod| (pod, Endpoint::Ready)).collect());
         store.apply(&Change::Endpoints { app: AppId(0), pods }, Time::ZERO).unwrap();
         assert!(store.touched(before, store.revision()).is_none(), "watchers list anew");
-        assert!(matches!(store.last_touched().next(), Some(Touched::Endpoint(_))));
+        assert!(matches!(store.last_modified().next(), Some(Touched::Endpoint(_))));
     }
 }

@@ -5,42 +5,42 @@
 
 use std::collections::VecDeque;
 
-use super::history::{NO_OLDER, Revision, WINDOW, short};
+use super::history::{HISTORY_WINDOW, NO_OLDER, Revision, narrow_revision};
 use super::objects::{Endpoint, Phase, PodObject};
-use crate::base::room::push_within;
+use crate::base::vec_growth::push_to_bounded_queue;
 use crate::base::{IdSet, IdVec, Name, Pool, Span, Time};
 use crate::world::ids::{AppId, NodeId, PodId, SetId};
 
 /// All Pod objects of a run, with recent history.
 #[derive(Clone, Debug, Default)]
 pub struct Pods {
-    kin: IdVec<PodId, Kin>,
-    slots: Pool<Slot>,
+    kin: IdVec<PodId, PodIdentity>,
+    slots: Pool<PodSlot>,
     /// Undo log of earlier pod states, oldest first.
-    old: VecDeque<Old>,
+    old: VecDeque<UndoEntry>,
     /// Number of entries dropped from the front of `old`.
     dropped: u32,
     /// The workload of each ReplicaSet.
     app_of: IdVec<SetId, AppId>,
-    apps: IdVec<AppId, App>,
+    apps: IdVec<AppId, WorkloadInfo>,
     /// Deletion requests, each kept until its pod's slot is freed.
-    leaving: Pool<Leaving>,
+    leaving: Pool<DeletionRequest>,
     /// Pods that are Running, Ready and not terminating.
     steady: IdSet<PodId>,
 }
 
 /// Data shared by all pods of a workload.
 #[derive(Clone, Copy, Debug)]
-struct App {
+struct WorkloadInfo {
     /// The stable name from which the keys of the pods' random samples are derived.
     name: Name,
     /// The workload's `terminationGracePeriodSeconds`.
     grace: Span,
 }
 
-/// A pod's deletion request. Also holds the pod's node, because `Slot` reuses that field to point here.
+/// A pod's deletion request. Also holds the pod's node, because `PodSlot` reuses that field to point here.
 #[derive(Clone, Copy, Debug)]
-struct Leaving {
+struct DeletionRequest {
     since: Time,
     grace: Span,
     node: u32,
@@ -48,25 +48,25 @@ struct Leaving {
 
 /// The 12 bytes kept for every pod ever created.
 #[derive(Clone, Copy, Debug)]
-struct Kin {
+struct PodIdentity {
     set: SetId,
     ordinal: u32,
-    place: Place,
+    place: SlotRef,
 }
 
-/// The index of a pod's `Slot` or, once the slot is freed, the pod's node id with the `GIVEN_UP` bit set.
+/// The index of a pod's `PodSlot` or, once the slot is freed, the pod's node id with the `FREED_BIT` bit set.
 #[derive(Clone, Copy, Debug)]
-struct Place(u32);
+struct SlotRef(u32);
 
-/// Flag bit in `Place`: the pod's slot was freed.
-const GIVEN_UP: u32 = 1 << 31;
+/// Flag bit in `SlotRef`: the pod's slot was freed.
+const FREED_BIT: u32 = 1 << 31;
 
 /// Sentinel node id for an unbound pod.
-const NO_NODE: u32 = GIVEN_UP - 1;
+const NO_NODE: u32 = FREED_BIT - 1;
 
 /// A pod's API state, except for its deletion request, and the revision that wrote it. 32 bytes.
 #[derive(Clone, Copy, Debug)]
-struct Slot {
+struct PodSlot {
     created: Time,
     ready_since: Time,
     /// The pod's node id or, once deletion is requested, an index into `Pods::leaving`.
@@ -76,12 +76,12 @@ struct Slot {
     phase: Phase,
     endpoint: Endpoint,
     ready: bool,
-    end: End,
+    end: DeletionState,
 }
 
 /// The progress of a pod's deletion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum End {
+enum DeletionState {
     /// No deletion was requested.
     Open,
     /// Graceful deletion was requested.
@@ -92,73 +92,73 @@ enum End {
     Sudden,
 }
 
-impl End {
-    fn of(deleting: bool, gone: bool) -> End {
+impl DeletionState {
+    fn of(deleting: bool, gone: bool) -> DeletionState {
         match (deleting, gone) {
-            (false, false) => End::Open,
-            (true, false) => End::Asked,
-            (true, true) => End::Done,
-            (false, true) => End::Sudden,
+            (false, false) => DeletionState::Open,
+            (true, false) => DeletionState::Asked,
+            (true, true) => DeletionState::Done,
+            (false, true) => DeletionState::Sudden,
         }
     }
-    fn deleting(self) -> bool {
-        matches!(self, End::Asked | End::Done)
+    fn is_deleting(self) -> bool {
+        matches!(self, DeletionState::Asked | DeletionState::Done)
     }
-    fn gone(self) -> bool {
-        matches!(self, End::Done | End::Sudden)
+    fn is_removed(self) -> bool {
+        matches!(self, DeletionState::Done | DeletionState::Sudden)
     }
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Old {
+struct UndoEntry {
     pod: PodId,
     /// Whether the pod is removed in the next state. Only then can dropping this entry free the pod's slot.
     went: bool,
-    slot: Slot,
-    leaving: Option<Leaving>,
+    slot: PodSlot,
+    leaving: Option<DeletionRequest>,
 }
 
 impl Pods {
     /// Registers a workload with its stable name and termination grace period.
-    pub(super) fn add_app(&mut self, name: Name, grace: Span) -> AppId {
-        self.apps.push(App { name, grace })
+    pub(super) fn add_workload(&mut self, name: Name, grace: Span) -> AppId {
+        self.apps.push(WorkloadInfo { name, grace })
     }
 
     /// Registers a ReplicaSet of a workload.
-    pub(super) fn add_set(&mut self, app: AppId) -> SetId {
+    pub(super) fn add_replica_set(&mut self, app: AppId) -> SetId {
         self.app_of.push(app)
     }
 
     /// Adds a pod of `set` that exists from revision `at`. `ordinal` is its sequence number within the workload.
     pub(super) fn create(&mut self, set: SetId, ordinal: u32, now: Time, at: Revision) -> PodId {
-        let slot = Slot {
+        let slot = PodSlot {
             created: now,
             ready_since: now,
             node_or_leaving: NO_NODE,
-            since: short(at),
+            since: narrow_revision(at),
             older: NO_OLDER,
             phase: Phase::Pending,
             endpoint: Endpoint::Absent,
             ready: false,
-            end: End::Open,
+            end: DeletionState::Open,
         };
         let place = self.slots.put(slot);
-        debug_assert!(place < GIVEN_UP, "too many pods: the simulator supports fewer than 2^31 at a time");
-        self.kin.push(Kin { set, ordinal, place: Place(place) })
+        debug_assert!(place < FREED_BIT, "too many pods: the simulator supports fewer than 2^31 at a time");
+        self.kin.push(PodIdentity { set, ordinal, place: SlotRef(place) })
     }
 
     /// Changes a pod at revision `at`. Its old state stays readable at earlier revisions. The workload, ReplicaSet,
     /// ordinal and creation time are immutable, and a deletion request cannot be withdrawn.
     pub(super) fn change(&mut self, pod: PodId, at: Revision, change: impl FnOnce(&mut PodObject)) {
-        let Some(place) = self.step(pod, at) else { return };
-        let mut object = self.object(pod, &self.slots[place], self.leaving(place));
+        let Some(place) = self.save_undo_entry(pod, at) else { return };
+        let mut object = self.build_object(pod, &self.slots[place], self.deletion_request(place));
         change(&mut object);
         let node = object.node.map_or(NO_NODE, |node| node.0);
         let slot = &mut self.slots[place];
-        let leaving = object.deleting.map(|since| Leaving { since, grace: object.grace, node });
+        let leaving = object.deleting.map(|since| DeletionRequest { since, grace: object.grace, node });
         slot.node_or_leaving = match leaving {
             None => node,
-            Some(leaving) if slot.end.deleting() => {
+            Some(leaving) if slot.end.is_deleting() => {
                 self.leaving[slot.node_or_leaving] = leaving;
                 slot.node_or_leaving
             }
@@ -166,8 +166,8 @@ impl Pods {
         };
         slot.ready_since = object.ready_since;
         (slot.phase, slot.ready) = (object.phase, object.ready);
-        slot.end = End::of(leaving.is_some(), object.gone);
-        self.steady.set(pod, (slot.phase, slot.ready, slot.end) == (Phase::Running, true, End::Open));
+        slot.end = DeletionState::of(leaving.is_some(), object.gone);
+        self.steady.set(pod, (slot.phase, slot.ready, slot.end) == (Phase::Running, true, DeletionState::Open));
         if object.gone
             && let Some(old) = self.old.get_mut(slot.older.wrapping_sub(self.dropped) as usize)
         {
@@ -176,48 +176,52 @@ impl Pods {
     }
 
     /// Sets a pod's EndpointSlice state at revision `at`.
-    pub(super) fn list(&mut self, pod: PodId, at: Revision, endpoint: Endpoint) {
-        if let Some(place) = self.step(pod, at) {
+    pub(super) fn set_endpoint(&mut self, pod: PodId, at: Revision, endpoint: Endpoint) {
+        if let Some(place) = self.save_undo_entry(pod, at) {
             self.slots[place].endpoint = endpoint;
         }
     }
 
     /// Saves a pod's state in the undo log before a change at revision `at`. Returns the slot to modify, or `None` if
     /// it was freed.
-    fn step(&mut self, pod: PodId, at: Revision) -> Option<u32> {
-        let place = self.place(pod)?;
-        if self.slots[place].since < short(at) {
-            if self.old.len() == WINDOW {
-                self.forget();
+    fn save_undo_entry(&mut self, pod: PodId, at: Revision) -> Option<u32> {
+        let place = self.slot_index(pod)?;
+        if self.slots[place].since < narrow_revision(at) {
+            if self.old.len() == HISTORY_WINDOW {
+                self.drop_oldest_undo_entry();
                 // Dropping the oldest entry may have freed this pod's slot.
-                self.place(pod)?;
+                self.slot_index(pod)?;
             }
             let position = self.dropped + self.old.len() as u32;
-            let leaving = self.leaving(place);
+            let leaving = self.deletion_request(place);
             let slot = &mut self.slots[place];
-            push_within(&mut self.old, WINDOW, Old { pod, went: slot.end.gone(), slot: *slot, leaving });
-            (slot.since, slot.older) = (short(at), position);
+            push_to_bounded_queue(
+                &mut self.old,
+                HISTORY_WINDOW,
+                UndoEntry { pod, went: slot.end.is_removed(), slot: *slot, leaving },
+            );
+            (slot.since, slot.older) = (narrow_revision(at), position);
         }
         Some(place)
     }
 
     /// Drops the oldest undo entry. If it was a removed pod's last one, also frees that pod's slot.
-    fn forget(&mut self) {
-        let Some(Old { pod, went, .. }) = self.old.pop_front() else { return };
+    fn drop_oldest_undo_entry(&mut self) {
+        let Some(UndoEntry { pod, went, .. }) = self.old.pop_front() else { return };
         let position = self.dropped;
         self.dropped += 1;
         if !went {
             return;
         }
-        let Some(place) = self.place(pod) else { return };
+        let Some(place) = self.slot_index(pod) else { return };
         let slot = self.slots[place];
-        if slot.end.gone() && slot.endpoint == Endpoint::Absent && slot.older == position {
-            let leaving = self.leaving(place);
+        if slot.end.is_removed() && slot.endpoint == Endpoint::Absent && slot.older == position {
+            let leaving = self.deletion_request(place);
             if leaving.is_some() {
                 self.leaving.free(slot.node_or_leaving);
             }
             let node = leaving.map_or(slot.node_or_leaving, |leaving| leaving.node);
-            self.kin[pod].place = Place(GIVEN_UP | node);
+            self.kin[pod].place = SlotRef(FREED_BIT | node);
             self.slots.free(place);
         }
     }
@@ -225,15 +229,15 @@ impl Pods {
     /// A pod's latest committed state. Always inlined, like its callees, because most callers need only a field or two.
     #[inline(always)]
     pub fn now(&self, pod: PodId) -> PodObject {
-        match self.place(pod) {
-            Some(place) => self.object(pod, &self.slots[place], self.leaving(place)),
-            None => self.given_up(pod),
+        match self.slot_index(pod) {
+            Some(place) => self.build_object(pod, &self.slots[place], self.deletion_request(place)),
+            None => self.freed_pod_object(pod),
         }
     }
     /// The revision that last changed a pod or its endpoint. `None` if the pod was removed so long ago that its state
     /// was freed.
     pub fn since(&self, pod: PodId) -> Option<Revision> {
-        self.place(pod).map(|place| Revision(u64::from(self.slots[place].since)))
+        self.slot_index(pod).map(|place| Revision(u64::from(self.slots[place].since)))
     }
     /// A pod's previous state, if it is still in the undo log.
     pub fn before(&self, pod: PodId) -> Option<PodObject> {
@@ -242,27 +246,27 @@ impl Pods {
     /// A pod's state as of revision `cursor`, or `None` if the pod did not exist yet.
     #[inline(always)]
     pub fn at(&self, pod: PodId, cursor: Revision) -> Option<PodObject> {
-        let Some(place) = self.place(pod) else { return Some(self.given_up(pod)) };
+        let Some(place) = self.slot_index(pod) else { return Some(self.freed_pod_object(pod)) };
         let (slot, leaving) = match &self.slots[place] {
-            slot if slot.since <= short(cursor) => (slot, self.leaving(place)),
-            _ => self.old_at(place, cursor).map(|old| (&old.slot, old.leaving))?,
+            slot if slot.since <= narrow_revision(cursor) => (slot, self.deletion_request(place)),
+            _ => self.undo_entry_at(place, cursor).map(|old| (&old.slot, old.leaving))?,
         };
-        Some(self.object(pod, slot, leaving))
+        Some(self.build_object(pod, slot, leaving))
     }
     /// Whether a pod is Running, Ready and not terminating.
     #[inline]
-    pub(crate) fn is_steady(&self, pod: PodId) -> bool {
+    pub(crate) fn is_running_and_ready(&self, pod: PodId) -> bool {
         self.steady.contains(pod)
     }
     /// A pod's current EndpointSlice state.
     pub fn endpoint(&self, pod: PodId) -> Endpoint {
-        self.place(pod).map_or(Endpoint::Absent, |place| self.slots[place].endpoint)
+        self.slot_index(pod).map_or(Endpoint::Absent, |place| self.slots[place].endpoint)
     }
     /// A pod's EndpointSlice state as of revision `cursor`.
     pub fn endpoint_at(&self, pod: PodId, cursor: Revision) -> Endpoint {
-        match self.place(pod) {
-            Some(place) if self.slots[place].since <= short(cursor) => self.slots[place].endpoint,
-            Some(place) => self.old_at(place, cursor).map_or(Endpoint::Absent, |old| old.slot.endpoint),
+        match self.slot_index(pod) {
+            Some(place) if self.slots[place].since <= narrow_revision(cursor) => self.slots[place].endpoint,
+            Some(place) => self.undo_entry_at(place, cursor).map_or(Endpoint::Absent, |old| old.slot.endpoint),
             None => Endpoint::Absent,
         }
     }
@@ -289,17 +293,17 @@ impl Pods {
     }
 
     #[inline(always)]
-    fn place(&self, pod: PodId) -> Option<u32> {
-        let Place(place) = self.kin[pod].place;
-        (place & GIVEN_UP == 0).then_some(place)
+    fn slot_index(&self, pod: PodId) -> Option<u32> {
+        let SlotRef(place) = self.kin[pod].place;
+        (place & FREED_BIT == 0).then_some(place)
     }
 
     /// The newest undo entry of the pod in slot `place` that was written at or before revision `cursor`.
-    fn old_at(&self, place: u32, cursor: Revision) -> Option<&Old> {
+    fn undo_entry_at(&self, place: u32, cursor: Revision) -> Option<&UndoEntry> {
         let mut older = self.slots[place].older;
         while older != NO_OLDER && older >= self.dropped {
             let old = &self.old[(older - self.dropped) as usize];
-            if old.slot.since <= short(cursor) {
+            if old.slot.since <= narrow_revision(cursor) {
                 return Some(old);
             }
             older = old.slot.older;
@@ -309,13 +313,13 @@ impl Pods {
 
     /// The deletion request of the pod in slot `place`, if any.
     #[inline(always)]
-    fn leaving(&self, place: u32) -> Option<Leaving> {
+    fn deletion_request(&self, place: u32) -> Option<DeletionRequest> {
         let slot = &self.slots[place];
-        slot.end.deleting().then(|| self.leaving[slot.node_or_leaving])
+        slot.end.is_deleting().then(|| self.leaving[slot.node_or_leaving])
     }
 
     #[inline(always)]
-    fn object(&self, pod: PodId, slot: &Slot, leaving: Option<Leaving>) -> PodObject {
+    fn build_object(&self, pod: PodId, slot: &PodSlot, leaving: Option<DeletionRequest>) -> PodObject {
         let kin = self.kin[pod];
         let app = self.app_of[kin.set];
         let node = leaving.map_or(slot.node_or_leaving, |leaving| leaving.node);
@@ -330,15 +334,15 @@ impl Pods {
             created: slot.created,
             deleting: leaving.map(|leaving| leaving.since),
             grace: leaving.map_or(self.apps[app].grace, |leaving| leaving.grace),
-            gone: slot.end.gone(),
+            gone: slot.end.is_removed(),
         }
     }
 
     /// Reconstructs a removed pod whose slot was freed. Its timestamps are unknown and set to zero.
     #[cold]
-    fn given_up(&self, pod: PodId) -> PodObject {
-        let Kin { set, ordinal, place: Place(place) } = self.kin[pod];
-        let node = place & !GIVEN_UP;
+    fn freed_pod_object(&self, pod: PodId) -> PodObject {
+        let PodIdentity { set, ordinal, place: SlotRef(place) } = self.kin[pod];
+        let node = place & !FREED_BIT;
         PodObject {
             app: self.app_of[set],
             set,
@@ -360,24 +364,24 @@ mod tests {
     use super::*;
 
     /// Creates empty pod storage with one workload and one ReplicaSet.
-    fn pods() -> Pods {
+    fn empty_pods() -> Pods {
         let mut pods = Pods::default();
-        let app = pods.add_app(Name::new("web"), Span::secs(30));
-        pods.add_set(app);
+        let app = pods.add_workload(Name::new("web"), Span::secs(30));
+        pods.add_replica_set(app);
         pods
     }
 
     #[test]
-    fn a_pod_takes_as_much_room_as_is_said() {
-        assert_eq!((size_of::<Kin>(), size_of::<Slot>()), (12, 32));
+    fn pod_storage_has_its_documented_size() {
+        assert_eq!((size_of::<PodIdentity>(), size_of::<PodSlot>()), (12, 32));
     }
 
     #[test]
-    fn a_watcher_reads_the_state_its_cursor_stands_at() {
-        let mut pods = pods();
+    fn a_watcher_reads_the_pod_state_at_its_own_revision() {
+        let mut pods = empty_pods();
         let pod = pods.create(SetId(0), 0, Time::ZERO, Revision(2));
         pods.change(pod, Revision(4), |pod| pod.node = Some(NodeId(7)));
-        pods.list(pod, Revision(7), Endpoint::Ready);
+        pods.set_endpoint(pod, Revision(7), Endpoint::Ready);
         assert!(pods.at(pod, Revision(1)).is_none());
         assert_eq!(pods.at(pod, Revision(3)).and_then(|pod| pod.node), None);
         assert_eq!(pods.at(pod, Revision(6)).and_then(|pod| pod.node), Some(NodeId(7)));
@@ -386,8 +390,8 @@ mod tests {
     }
 
     #[test]
-    fn a_pod_has_its_app_s_grace_until_a_deletion_gives_it_another() {
-        let mut pods = pods();
+    fn a_pod_has_its_workloads_grace_period_unless_a_deletion_overrides_it() {
+        let mut pods = empty_pods();
         let pod = pods.create(SetId(0), 0, Time::ZERO, Revision(2));
         assert_eq!((pods.now(pod).grace, pods.now(pod).deleting), (Span::secs(30), None));
         let asked = Time::ZERO + Span::secs(5);
@@ -400,11 +404,11 @@ mod tests {
     }
 
     #[test]
-    fn the_place_of_a_pod_that_is_gone_is_used_again_when_nobody_can_read_it_any_more() {
-        let mut pods = pods();
+    fn a_removed_pods_slot_is_reused_once_no_watcher_can_read_it() {
+        let mut pods = empty_pods();
         let create = |pods: &mut Pods, at| pods.create(SetId(0), at as u32, Time::ZERO, Revision(at));
         let (gone, listed, there) = (create(&mut pods, 1), create(&mut pods, 2), create(&mut pods, 3));
-        pods.list(listed, Revision(4), Endpoint::Ready);
+        pods.set_endpoint(listed, Revision(4), Endpoint::Ready);
         for pod in [gone, listed] {
             pods.change(pod, Revision(5), |pod| (pod.node, pod.gone) = (Some(NodeId(3)), true));
         }
@@ -415,7 +419,7 @@ mod tests {
                 pods.change(there, Revision(revision), |pod| pod.ready = !pod.ready);
             }
         };
-        write(&mut pods, WINDOW - 2);
+        write(&mut pods, HISTORY_WINDOW - 2);
         assert!(pods.at(gone, Revision(4)).is_some_and(|pod| !pod.gone), "somebody may still read it as it was");
         write(&mut pods, 2);
         assert_eq!(create(&mut pods, 9_000_000), PodId(3));
@@ -427,10 +431,10 @@ mod tests {
     }
 
     /// Reference model: every state that a pod has had, with the revision that wrote it.
-    type Told = Vec<(u64, PodObject, Endpoint)>;
+    type PodHistory = Vec<(u64, PodObject, Endpoint)>;
 
     /// Creates a pod or modifies one, as chosen by `dice`, and records the result in `told`.
-    fn write(pods: &mut Pods, told: &mut Vec<Told>, at: u64, dice: u64) {
+    fn random_write(pods: &mut Pods, told: &mut Vec<PodHistory>, at: u64, dice: u64) {
         let now = Time::from_nanos(at);
         if told.is_empty() || dice.is_multiple_of(7) {
             let pod = pods.create(SetId(0), told.len() as u32, now, Revision(at));
@@ -451,25 +455,25 @@ mod tests {
         }
         match dice >> 16 & 7 {
             0..5 => pods.change(pod, Revision(at), |now| *now = object),
-            _ => pods.list(pod, Revision(at), endpoint),
+            _ => pods.set_endpoint(pod, Revision(at), endpoint),
         }
         history.push((at, object, endpoint));
     }
 
     proptest::proptest! {
-        #![proptest_config(proptest::test_runner::Config::with_cases(crate::base::cases(4)))]
+        #![proptest_config(proptest::test_runner::Config::with_cases(crate::base::proptest_cases(4)))]
 
         #[test]
-        fn watchers_read_what_was_so_and_of_pods_long_gone_that_they_are(seed: u64) {
-            let (mut pods, mut told) = (pods(), Vec::new());
-            let last = 2 * WINDOW as u64;
+        fn watchers_read_past_pod_states_and_see_freed_pods_as_removed(seed: u64) {
+            let (mut pods, mut told) = (empty_pods(), Vec::new());
+            let last = 2 * HISTORY_WINDOW as u64;
             for at in 1..=last {
-                write(&mut pods, &mut told, at, crate::base::name::mix(seed ^ at));
+                random_write(&mut pods, &mut told, at, crate::base::name::mix(seed ^ at));
             }
             proptest::prop_assert!(pods.slots.len() < told.len(), "places are used again");
             for (place, history) in told.iter().enumerate() {
                 let pod = PodId(place as u32);
-                for cursor in [last, last - 10, last - 1_000, last - WINDOW as u64 / 2] {
+                for cursor in [last, last - 10, last - 1_000, last - HISTORY_WINDOW as u64 / 2] {
                     let known = history.iter().rev().find(|(since, ..)| *since <= cursor);
                     let given_up = pods.since(pod).is_none();
                     match known {

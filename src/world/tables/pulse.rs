@@ -48,7 +48,7 @@ impl Pulses {
         self.nodes[node].beating
     }
     /// Returns the nodes that are currently renewing their leases.
-    pub(crate) fn beating(&self) -> &IdSet<NodeId> {
+    pub(crate) fn renewing_nodes(&self) -> &IdSet<NodeId> {
         &self.beating
     }
     /// Returns the node's next scheduled lease renewal at or after `now`, whether or not it will succeed.

@@ -37,29 +37,29 @@ impl Runtimes {
 mod tests {
     use super::*;
 
-    fn at(seconds: u64) -> Time {
+    fn at_secs(seconds: u64) -> Time {
         Time::from_nanos(seconds * 1_000_000_000)
     }
 
     #[test]
-    fn runtimes_work_while_one_of_them_does_and_not_at_its_end() {
+    fn the_disk_is_busy_until_the_last_runtime_finishes() {
         let mut runtimes = Runtimes::default();
         let (one, other) = (runtimes.add(), runtimes.add());
         assert!(!runtimes.work(Time::ZERO));
-        runtimes.set(one, at(5));
-        runtimes.set(other, at(3));
-        assert!(runtimes.work(Time::ZERO) && runtimes.work(at(4)));
-        assert!(!runtimes.work(at(5)));
+        runtimes.set(one, at_secs(5));
+        runtimes.set(other, at_secs(3));
+        assert!(runtimes.work(Time::ZERO) && runtimes.work(at_secs(4)));
+        assert!(!runtimes.work(at_secs(5)));
     }
 
     #[test]
-    fn a_machine_that_loses_its_power_leaves_the_others_at_work() {
+    fn powering_off_one_node_leaves_the_other_runtimes_busy() {
         let mut runtimes = Runtimes::default();
         let (one, other) = (runtimes.add(), runtimes.add());
-        runtimes.set(one, at(9));
-        runtimes.set(other, at(4));
-        runtimes.set(one, at(2));
-        assert!(runtimes.work(at(3)), "the other's operation goes on");
-        assert!(!runtimes.work(at(4)), "the first one's has ended with its machine");
+        runtimes.set(one, at_secs(9));
+        runtimes.set(other, at_secs(4));
+        runtimes.set(one, at_secs(2));
+        assert!(runtimes.work(at_secs(3)), "the other's operation goes on");
+        assert!(!runtimes.work(at_secs(4)), "the first one's has ended with its machine");
     }
 }

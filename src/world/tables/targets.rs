@@ -23,7 +23,7 @@ pub(crate) struct Splice {
 
 impl Splice {
     /// Returns the new entries, given the list after the change.
-    pub(crate) fn added_of<'t>(&self, targets: &'t [Target]) -> &'t [Target] {
+    pub(crate) fn added_targets<'t>(&self, targets: &'t [Target]) -> &'t [Target] {
         &targets[self.removed.start..][..self.added]
     }
 }

@@ -7,7 +7,7 @@ use crate::world::spec::{Arrivals, GroupSpec};
 
 /// Generates a client group's request arrivals.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Clock {
+pub(super) struct ArrivalProcess {
     /// The current request rate.
     pub(super) rate: Rate,
     /// When the current rate took effect. Evenly spaced arrivals are counted from this time.
@@ -18,14 +18,14 @@ pub(super) struct Clock {
     changes: u64,
 }
 
-impl Clock {
-    pub(super) fn new(spec: &GroupSpec, name: Name, draws: &Draws, now: Time) -> Clock {
-        let mut clock = Clock { rate: Rate::ZERO, since: now, phase: Span::ZERO, changes: 0 };
-        clock.turn(spec, name, draws, now);
+impl ArrivalProcess {
+    pub(super) fn new(spec: &GroupSpec, name: Name, draws: &Draws, now: Time) -> ArrivalProcess {
+        let mut clock = ArrivalProcess { rate: Rate::ZERO, since: now, phase: Span::ZERO, changes: 0 };
+        clock.update_rate(spec, name, draws, now);
         clock
     }
     /// Switches to the request rate that applies from `now` on.
-    pub(super) fn turn(&mut self, spec: &GroupSpec, name: Name, draws: &Draws, now: Time) {
+    pub(super) fn update_rate(&mut self, spec: &GroupSpec, name: Name, draws: &Draws, now: Time) {
         self.rate = spec.rate_at(now);
         self.since = now;
         let gap = self.rate.gap();
@@ -37,23 +37,23 @@ impl Clock {
         self.changes += 1;
     }
     /// Whether the request rate changed exactly at `now`.
-    pub(super) fn turned_at(&self, now: Time) -> bool {
+    pub(super) fn rate_changed_at(&self, now: Time) -> bool {
         self.since == now
     }
     /// Samples the number of requests sent between `from` and `to` at the current rate.
-    pub(super) fn count(&self, arrivals: Arrivals, from: Time, to: Time, draw: &mut Draw) -> u64 {
+    pub(super) fn sample_count(&self, arrivals: Arrivals, from: Time, to: Time, draw: &mut Draw) -> u64 {
         match arrivals {
-            Arrivals::Constant => self.before(to).saturating_sub(self.before(from)),
-            Arrivals::Poisson => draw.poisson(self.mean(from, to)),
+            Arrivals::Constant => self.arrivals_before(to).saturating_sub(self.arrivals_before(from)),
+            Arrivals::Poisson => draw.poisson(self.expected_count(from, to)),
         }
     }
     /// Returns the expected number of requests sent between `from` and `to`.
-    pub(super) fn mean(&self, from: Time, to: Time) -> f64 {
+    pub(super) fn expected_count(&self, from: Time, to: Time) -> f64 {
         self.rate.as_f64() * to.since(from).as_secs_f64()
     }
     /// Returns the send time of the next request at or after `now`, or `None` if the rate is zero. `last` is the number
     /// of requests sent since the rate changed.
-    pub(super) fn next(&self, arrivals: Arrivals, now: Time, last: u64, draw: &mut Draw) -> Option<Time> {
+    pub(super) fn next_arrival(&self, arrivals: Arrivals, now: Time, last: u64, draw: &mut Draw) -> Option<Time> {
         if self.rate == Rate::ZERO {
             return None;
         }
@@ -68,7 +68,7 @@ impl Clock {
             }
         }
     }
-    fn before(&self, at: Time) -> u64 {
+    fn arrivals_before(&self, at: Time) -> u64 {
         let first = self.since + self.phase;
         if at <= first { 0 } else { self.rate.events_before(Time::ZERO + at.since(first)) }
     }
@@ -81,18 +81,18 @@ mod tests {
     use crate::world::spec::{RateStep, Wave};
     use crate::world::testkit::small_spec;
 
-    fn group() -> GroupSpec {
+    fn client_group() -> GroupSpec {
         small_spec().groups.iter().next().expect("the small spec has groups").clone()
     }
 
     #[test]
-    fn equal_gaps_are_counted_exactly_however_time_is_cut() {
-        let (spec, draws) = (group(), Draws::new(1, Purpose::COUNT));
-        let clock = Clock::new(&spec, Name::new("g"), &draws, Time::ZERO);
+    fn evenly_spaced_arrivals_are_counted_exactly_across_any_intervals() {
+        let (spec, draws) = (client_group(), Draws::new(1, Purpose::COUNT));
+        let clock = ArrivalProcess::new(&spec, Name::new("g"), &draws, Time::ZERO);
         let mut draw = draws.at(0, Name(0), 0);
         let mut count = |from: u64, to: u64| {
             let [from, to] = [from, to].map(|at| Time::ZERO + Span::micros(at));
-            clock.count(Arrivals::Constant, from, to, &mut draw)
+            clock.sample_count(Arrivals::Constant, from, to, &mut draw)
         };
         let whole = count(0, 10_000_000);
         assert_eq!(whole, 1_000);
@@ -100,9 +100,9 @@ mod tests {
     }
 
     #[test]
-    fn a_wave_keeps_its_mean_and_its_height() {
+    fn a_rate_wave_keeps_its_mean_and_amplitude() {
         let wave = Wave { period: Span::mins(16), amplitude: Ratio::from_ppm(500_000) };
-        let spec = GroupSpec { wave: Some(wave), ..group() };
+        let spec = GroupSpec { wave: Some(wave), ..client_group() };
         let rates: Vec<f64> = (0..16).map(|m| spec.rate_at(Time::ZERO + Span::mins(m)).as_f64()).collect();
         assert!((rates.iter().sum::<f64>() / 16.0 - 100.0).abs() < 1e-3);
         assert!(rates[3] > 149.0 && rates[11] < 51.0);
@@ -110,9 +110,9 @@ mod tests {
     }
 
     #[test]
-    fn the_latest_step_gives_the_rate() {
+    fn the_latest_rate_step_determines_the_rate() {
         let steps = vec![RateStep { at: Span::secs(5), rate: Rate::per_sec(7) }];
-        let spec = GroupSpec { steps, ..group() };
+        let spec = GroupSpec { steps, ..client_group() };
         assert_eq!(spec.rate_at(Time::ZERO + Span::secs(4)), Rate::per_sec(100));
         assert_eq!(spec.rate_at(Time::ZERO + Span::secs(5)), Rate::per_sec(7));
         assert_eq!(spec.next_change(Time::ZERO), Some(Time::ZERO + Span::secs(5)));

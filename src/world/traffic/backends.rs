@@ -1,8 +1,8 @@
 //! The traffic model's own copy of pod and node state. It changes only after requests have been settled up to now.
 
 use super::target_classes::TargetClasses;
-use crate::base::room::push_short;
-use crate::base::{Id, IdSet, IdVec, Name, Shared};
+use crate::base::vec_growth::push_to_short_vec;
+use crate::base::{CopyOnWrite, Id, IdSet, IdVec, Name};
 use crate::world::ids::{AppId, NodeId, PodId, PoolId, SetId};
 use crate::world::messages::effects::Ctx;
 use crate::world::spec::{FlawSpec, Place};
@@ -12,9 +12,9 @@ use crate::world::tables::serving::Serving;
 /// The state of every pod's process and every node, as the traffic model sees it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Backends {
-    pub(super) pods: IdVec<PodId, Process>,
-    sorts: IdVec<SetId, Sort>,
-    machines: IdVec<NodeId, Machine>,
+    pub(super) pods: IdVec<PodId, PodProcess>,
+    sorts: IdVec<SetId, ServingProfile>,
+    machines: IdVec<NodeId, NodeState>,
     of_pool: IdVec<PoolId, IdSet<NodeId>>,
     /// Nodes that have both power and a network link.
     linked: IdSet<NodeId>,
@@ -22,7 +22,7 @@ pub(super) struct Backends {
     /// act as clients.
     open: IdVec<AppId, Option<Vec<PodId>>>,
     /// The targets of each load balancer that has clients.
-    balancers: IdVec<AppId, Option<Shared<TargetClasses>>>,
+    balancers: IdVec<AppId, Option<CopyOnWrite<TargetClasses>>>,
     /// Whether the CPUs shared by all hosts are contended.
     pub(super) works: bool,
     /// Whether cluster DNS is down.
@@ -39,13 +39,13 @@ pub(super) struct Backends {
 
 /// The state of a pod's process. Kept to 12 bytes, because entries of deleted pods stay for the whole run.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Process {
+pub(super) struct PodProcess {
     pub(super) set: SetId,
-    /// Packed field: the `Pace` in the top two bits and the node ID in the rest.
+    /// Packed field: the `ServingSpeed` in the top two bits and the node ID in the rest.
     pace_and_node: u32,
     number: u16,
     pub(super) serving: Serving,
-    pub(super) life: Life,
+    pub(super) life: ProcessStage,
 }
 
 const NODE_BITS: u32 = 30;
@@ -54,7 +54,7 @@ const NO_NODE: u32 = (1 << NODE_BITS) - 1;
 
 /// How fast a process serves requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Pace {
+pub(super) enum ServingSpeed {
     /// Still in its warm-up period, so requests take twice as long.
     Warming = 0,
     /// On a CPU-starved node, so requests take twice as long.
@@ -63,11 +63,11 @@ pub(super) enum Pace {
     Warm = 2,
 }
 
-impl Process {
+impl PodProcess {
     /// Returns the state of a pod whose process has not started.
-    fn none(set: SetId) -> Process {
-        let pace_and_node = (Pace::Warm as u32) << NODE_BITS | NO_NODE;
-        Process { set, pace_and_node, number: 0, serving: Serving::Silent, life: Life::None }
+    fn not_started(set: SetId) -> PodProcess {
+        let pace_and_node = (ServingSpeed::Warm as u32) << NODE_BITS | NO_NODE;
+        PodProcess { set, pace_and_node, number: 0, serving: Serving::Silent, life: ProcessStage::None }
     }
     /// Returns the node that the pod is bound to.
     pub(super) fn node(self) -> Option<NodeId> {
@@ -78,34 +78,34 @@ impl Process {
         let node = node.map_or(NO_NODE, |node| node.0.min(NO_NODE));
         self.pace_and_node = self.pace_and_node & !NO_NODE | node;
     }
-    pub(super) fn pace(self) -> Pace {
+    pub(super) fn speed(self) -> ServingSpeed {
         match self.pace_and_node >> NODE_BITS {
-            0 => Pace::Warming,
-            1 => Pace::Slow,
-            _ => Pace::Warm,
+            0 => ServingSpeed::Warming,
+            1 => ServingSpeed::Slow,
+            _ => ServingSpeed::Warm,
         }
     }
-    pub(super) fn set_pace(&mut self, pace: Pace) {
+    pub(super) fn set_speed(&mut self, pace: ServingSpeed) {
         self.pace_and_node = self.pace_and_node & NO_NODE | (pace as u32) << NODE_BITS;
     }
     /// Whether the process serves at full speed.
     pub(super) fn is_warm(self) -> bool {
-        self.pace() == Pace::Warm
+        self.speed() == ServingSpeed::Warm
     }
     /// Returns the process generation, which increases on every start and exit. Events for older generations are
     /// ignored.
-    pub(super) fn number(self) -> u32 {
+    pub(super) fn generation(self) -> u32 {
         u32::from(self.number)
     }
     /// Increments the process generation, which invalidates the process's pending events.
-    pub(super) fn count(&mut self) {
+    pub(super) fn bump_generation(&mut self) {
         self.number = self.number.wrapping_add(1);
     }
 }
 
 /// Serving properties shared by all pods of a ReplicaSet.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Sort {
+pub(super) struct ServingProfile {
     pub(super) app: AppId,
     /// The fraction of requests that the pods answer with an error.
     pub(super) errors: f64,
@@ -115,12 +115,12 @@ pub(super) struct Sort {
     pub(super) deaf: bool,
 }
 
-impl Sort {
-    fn of(set: SetId, ctx: &Ctx<'_>) -> Sort {
+impl ServingProfile {
+    fn of(set: SetId, ctx: &Ctx<'_>) -> ServingProfile {
         let object = ctx.store.sets().now(set);
         let app = &ctx.spec.apps[object.app];
         let flaw = if object.template > 0 { app.flaw } else { FlawSpec::NONE };
-        Sort {
+        ServingProfile {
             app: object.app,
             errors: flaw.errors.as_f64(),
             slower: flaw.slower.max(1),
@@ -131,7 +131,7 @@ impl Sort {
 
 /// The lifecycle stage of a pod's process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Life {
+pub(super) enum ProcessStage {
     /// No process is running.
     None,
     /// The process is running but not yet listening.
@@ -145,7 +145,7 @@ pub(super) enum Life {
 }
 
 #[derive(Clone, Debug)]
-struct Machine {
+struct NodeState {
     name: Name,
     pool: Option<PoolId>,
     host: Host,
@@ -153,9 +153,9 @@ struct Machine {
     pods: Vec<PodId>,
 }
 
-impl Machine {
+impl NodeState {
     /// Removes a pod whose sandbox is gone, and frees the list's memory once it is empty.
-    fn leaves(&mut self, pod: PodId) {
+    fn remove_pod(&mut self, pod: PodId) {
         self.pods.retain(|other| *other != pod);
         if self.pods.is_empty() {
             self.pods = Vec::new();
@@ -165,7 +165,7 @@ impl Machine {
 
 /// How a pod responds to a new connection: it accepts, refuses or drops the packets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Answer {
+pub(super) enum ConnectResponse {
     Serves,
     Refuses,
     Silent,
@@ -179,39 +179,39 @@ impl Backends {
                 backends.open[app] = Some(Vec::new());
             }
         }
-        backends.learn_machines(ctx);
+        backends.add_new_nodes(ctx);
         backends
     }
-    /// Adds entries for new nodes. They have no name until `name_machine` is called.
-    pub(super) fn learn_machines(&mut self, ctx: &Ctx<'_>) {
+    /// Adds entries for new nodes. They have no name until `set_node_identity` is called.
+    pub(super) fn add_new_nodes(&mut self, ctx: &Ctx<'_>) {
         while self.machines.len() < ctx.net.len() {
             let node = NodeId::from_index(self.machines.len());
-            let machine = Machine { name: Name::default(), pool: None, host: ctx.net.host(node), pods: Vec::new() };
+            let machine = NodeState { name: Name::default(), pool: None, host: ctx.net.host(node), pods: Vec::new() };
             self.machines.push(machine);
             self.set_host(node, ctx.net.host(node));
         }
     }
-    pub(super) fn name_machine(&mut self, node: NodeId, name: Name, pool: Option<PoolId>) {
+    pub(super) fn set_node_identity(&mut self, node: NodeId, name: Name, pool: Option<PoolId>) {
         let machine = &mut self.machines[node];
         (machine.name, machine.pool) = (name, pool);
         if let Some(pool) = pool {
             self.of_pool.entry(pool, IdSet::default()).set(node, true);
         }
     }
-    pub(super) fn machine_name(&self, node: NodeId) -> Name {
+    pub(super) fn node_name(&self, node: NodeId) -> Name {
         self.machines[node].name
     }
     /// Adds an entry for the pod if needed, and records the node that it is bound to.
-    pub(super) fn learn_pod(&mut self, pod: PodId, ctx: &Ctx<'_>) {
-        self.learn_machines(ctx);
+    pub(super) fn track_pod(&mut self, pod: PodId, ctx: &Ctx<'_>) {
+        self.add_new_nodes(ctx);
         // A pod whose IP address responds is already recorded, and so is its node.
         if self.pods.get(pod).is_some_and(|known| known.serving != Serving::Silent && known.node().is_some()) {
             return;
         }
         while self.pods.len() <= pod.index() {
             let object = ctx.store.pods().now(PodId::from_index(self.pods.len()));
-            self.learn_set(object.set, ctx);
-            let mut process = Process::none(object.set);
+            self.track_replica_set(object.set, ctx);
+            let mut process = PodProcess::not_started(object.set);
             process.bind(object.node);
             self.pods.push(process);
         }
@@ -220,26 +220,26 @@ impl Backends {
         if let Some(node) = node
             && !self.machines[node].pods.contains(&pod)
         {
-            push_short(&mut self.machines[node].pods, pod);
+            push_to_short_vec(&mut self.machines[node].pods, pod);
         }
     }
-    fn learn_set(&mut self, set: SetId, ctx: &Ctx<'_>) {
+    fn track_replica_set(&mut self, set: SetId, ctx: &Ctx<'_>) {
         while self.sorts.len() <= set.index() {
-            self.sorts.push(Sort::of(SetId::from_index(self.sorts.len()), ctx));
+            self.sorts.push(ServingProfile::of(SetId::from_index(self.sorts.len()), ctx));
         }
         self.flawed |= self.sorts[set].errors > 0.0;
         self.slowed |= self.sorts[set].slower > 1;
     }
     /// Returns the serving properties of the pod's ReplicaSet.
-    pub(super) fn sort(&self, pod: PodId) -> Sort {
+    pub(super) fn serving_profile(&self, pod: PodId) -> ServingProfile {
         self.sorts[self.pods[pod].set]
     }
     /// Returns the pod's workload.
-    pub(super) fn app(&self, pod: PodId) -> AppId {
-        self.sort(pod).app
+    pub(super) fn workload_of(&self, pod: PodId) -> AppId {
+        self.serving_profile(pod).app
     }
     pub(super) fn set_serving(&mut self, pod: PodId, serving: Serving) {
-        let app = self.app(pod);
+        let app = self.workload_of(pod);
         let process = &mut self.pods[pod];
         let before = std::mem::replace(&mut process.serving, serving);
         if let Some(open) = &mut self.open[app] {
@@ -249,12 +249,12 @@ impl Backends {
             open.extend((serving == Serving::Open).then_some(pod));
         }
         if let (Serving::Silent, Some(node)) = (serving, process.node()) {
-            self.machines[node].leaves(pod);
+            self.machines[node].remove_pod(pod);
         }
     }
     /// Returns the workload's pods that accept connections and are not shutting down. Empty unless its pods act as
     /// clients.
-    pub(super) fn open_pods(&self, app: AppId) -> &[PodId] {
+    pub(super) fn accepting_pods(&self, app: AppId) -> &[PodId] {
         self.open[app].as_deref().unwrap_or_default()
     }
     pub(super) fn add_balancer(&mut self, app: AppId, classes: TargetClasses) {
@@ -269,7 +269,7 @@ impl Backends {
         self.balancers[app].as_deref_mut()
     }
     /// Returns the workloads whose load balancer has clients.
-    pub(super) fn balanced_apps(&self) -> Vec<AppId> {
+    pub(super) fn load_balanced_workloads(&self) -> Vec<AppId> {
         self.balancers.ids().filter(|app| self.balancers[*app].is_some()).collect()
     }
     /// Returns the pods that have a sandbox on the node.
@@ -284,44 +284,48 @@ impl Backends {
         self.linked.set(node, host.powered && host.linked);
     }
     /// Returns the node pool's powered-on nodes.
-    pub(super) fn running(&self, pool: PoolId) -> impl Iterator<Item = NodeId> + '_ {
-        self.of_pool.get(pool).into_iter().flat_map(IdSet::iter).filter(move |node| self.runs_in(*node, pool))
+    pub(super) fn powered_nodes(&self, pool: PoolId) -> impl Iterator<Item = NodeId> + '_ {
+        self.of_pool
+            .get(pool)
+            .into_iter()
+            .flat_map(IdSet::iter)
+            .filter(move |node| self.is_powered_in_pool(*node, pool))
     }
     /// Whether the node belongs to the node pool.
-    pub(super) fn is_of(&self, node: NodeId, pool: PoolId) -> bool {
+    pub(super) fn is_in_pool(&self, node: NodeId, pool: PoolId) -> bool {
         self.machines[node].pool == Some(pool)
     }
     /// Whether the node belongs to the node pool and is powered on.
-    pub(super) fn runs_in(&self, node: NodeId, pool: PoolId) -> bool {
+    pub(super) fn is_powered_in_pool(&self, node: NodeId, pool: PoolId) -> bool {
         let machine = &self.machines[node];
         machine.pool == Some(pool) && machine.host.powered
     }
-    fn linked(&self, node: NodeId) -> bool {
+    fn is_connected(&self, node: NodeId) -> bool {
         self.linked.contains(node)
     }
     /// Returns how the pod responds to a connection from or through node `via` (`None`: directly from outside the
     /// cluster). Traffic within one node needs no network link.
     #[inline(always)]
-    pub(super) fn answer(&self, via: Option<NodeId>, pod: PodId) -> Answer {
-        let Some(process) = self.pods.get(pod) else { return Answer::Silent };
-        let Some(node) = process.node() else { return Answer::Silent };
+    pub(super) fn connect_response(&self, via: Option<NodeId>, pod: PodId) -> ConnectResponse {
+        let Some(process) = self.pods.get(pod) else { return ConnectResponse::Silent };
+        let Some(node) = process.node() else { return ConnectResponse::Silent };
         let reached = match via {
             Some(via) if via == node => self.machines[node].host.powered,
-            Some(via) => self.linked(via) && self.linked(node),
-            None => self.linked(node),
+            Some(via) => self.is_connected(via) && self.is_connected(node),
+            None => self.is_connected(node),
         };
         match process.serving {
-            _ if !reached => Answer::Silent,
-            Serving::Silent => Answer::Silent,
-            Serving::Refusing | Serving::Closing => Answer::Refuses,
-            Serving::Open | Serving::Leaving => Answer::Serves,
+            _ if !reached => ConnectResponse::Silent,
+            Serving::Silent => ConnectResponse::Silent,
+            Serving::Refusing | Serving::Closing => ConnectResponse::Refuses,
+            Serving::Open | Serving::Leaving => ConnectResponse::Serves,
         }
     }
     /// Whether the node is reachable from outside the cluster.
-    pub(super) fn enters(&self, node: NodeId) -> bool {
-        self.linked(node)
+    pub(super) fn is_externally_reachable(&self, node: NodeId) -> bool {
+        self.is_connected(node)
     }
-    pub(super) fn is_announcing(&self, pod: PodId) -> bool {
-        self.pods[pod].life == Life::Announcing
+    pub(super) fn is_announcing_shutdown(&self, pod: PodId) -> bool {
+        self.pods[pod].life == ProcessStage::Announcing
     }
 }

@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, VecDeque};
 
 use super::TrafficEvent;
 use super::backends::Backends;
-use super::cuts::{Blow, Fate, Zone, fate};
-use super::exposure::Peril;
-use super::groups::{Group, Manner, Seat};
-use super::last_used::Got;
+use super::cuts::{InFlightOutcome, Interruption, RequestStage, in_flight_outcome};
+use super::exposure::LossRisk;
+use super::groups::{ClientGroup, ClientLocation, SimulationMode};
+use super::last_used::CheckoutResult;
 use super::ledger::Ledger;
-use super::picks::Path;
-use super::service_time::law;
-use super::settle::notice_after;
+use super::picks::ConnectionPath;
+use super::service_time::service_time_dist;
+use super::settle::failure_detection_delay;
 use crate::base::{Ratio, Span, Time};
 use crate::engine::{Draw, Timer};
 use crate::world::ids::{GroupId, NodeId, PodId};
@@ -24,8 +24,8 @@ use crate::world::tables::targets::Target;
 
 /// A client group's individually simulated requests that are in flight or waiting for a retry.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Calls {
-    all: Vec<Slab>,
+pub(super) struct SingleRequests {
+    all: Vec<CallSlot>,
     free: Vec<u32>,
     /// Total requests sent. Keys their random samples.
     sent: u64,
@@ -38,29 +38,29 @@ pub(super) struct Calls {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Slab {
+struct CallSlot {
     generation: u32,
-    call: Option<Call>,
+    call: Option<SingleRequest>,
 }
 
 /// One individually simulated request.
 #[derive(Clone, Copy, Debug)]
-struct Call {
+struct SingleRequest {
     number: u64,
-    seat: Seat,
+    seat: ClientLocation,
     begun: Time,
     tries: u32,
-    state: State,
+    state: CallState,
     /// The front-tier pod (such as an ingress controller) that the request passes through.
     front: Option<PodId>,
     /// The node whose kube-proxy rules selected the pod.
     via: Option<NodeId>,
     /// The connection that the request holds and returns when it completes. Set only for unbounded pools.
-    path: Option<Path>,
+    path: Option<ConnectionPath>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum State {
+enum CallState {
     /// The pod is processing the request.
     Served(PodId),
     /// The request is waiting in the pod's queue.
@@ -71,31 +71,31 @@ enum State {
     Failed,
 }
 
-impl Call {
+impl SingleRequest {
     /// Whether the request is in flight through this load balancer target.
-    fn comes_by(&self, target: Target) -> bool {
-        let (State::Served(pod) | State::Queued(pod)) = self.state else { return false };
-        Path { via: self.via, pod: self.front.unwrap_or(pod) }.is_by(target)
+    fn goes_through(&self, target: Target) -> bool {
+        let (CallState::Served(pod) | CallState::Queued(pod)) = self.state else { return false };
+        ConnectionPath { via: self.via, pod: self.front.unwrap_or(pod) }.goes_through(target)
     }
 }
 
 /// Identifies a request by client group, slab index and slab generation.
-pub(super) type CallId = (GroupId, u32, u32);
+pub(super) type SingleRequestId = (GroupId, u32, u32);
 
 /// The busy-worker count and request queue of a pod with a concurrency limit.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Desk {
+pub(super) struct PodQueue {
     pub(super) busy: u32,
-    queue: VecDeque<CallId>,
+    queue: VecDeque<SingleRequestId>,
 }
 
 /// The request queues of all pods with a concurrency limit.
-pub(super) type Desks = BTreeMap<PodId, Desk>;
+pub(super) type PodQueues = BTreeMap<PodId, PodQueue>;
 
-impl Calls {
-    fn put(&mut self, call: Call) -> (u32, u32) {
+impl SingleRequests {
+    fn insert(&mut self, call: SingleRequest) -> (u32, u32) {
         let place = self.free.pop().unwrap_or_else(|| {
-            self.all.push(Slab { generation: 0, call: None });
+            self.all.push(CallSlot { generation: 0, call: None });
             self.all.len() as u32 - 1
         });
         let slab = &mut self.all[place as usize];
@@ -103,7 +103,7 @@ impl Calls {
         slab.call = Some(call);
         (place, slab.generation)
     }
-    fn get(&self, place: u32, generation: u32) -> Option<Call> {
+    fn get(&self, place: u32, generation: u32) -> Option<SingleRequest> {
         self.all.get(place as usize).filter(|slab| slab.generation == generation).and_then(|slab| slab.call)
     }
     fn remove(&mut self, place: u32) {
@@ -112,59 +112,60 @@ impl Calls {
         slab.generation = slab.generation.wrapping_add(1);
         self.free.push(place);
     }
-    fn take_where(&mut self, taken: impl Fn(&Call) -> bool) -> Vec<Call> {
-        let of = |slab: &Slab| slab.call.filter(|call| taken(call));
-        let found: Vec<(u32, Call)> =
+    fn take_where(&mut self, taken: impl Fn(&SingleRequest) -> bool) -> Vec<SingleRequest> {
+        let of = |slab: &CallSlot| slab.call.filter(|call| taken(call));
+        let found: Vec<(u32, SingleRequest)> =
             self.all.iter().enumerate().filter_map(|(place, slab)| Some((place as u32, of(slab)?))).collect();
         found.iter().for_each(|(place, _)| self.remove(*place));
         found.into_iter().map(|(_, call)| call).collect()
     }
     /// Whether any request is in flight to or through the pod.
-    pub(super) fn any_at(&self, pod: PodId) -> bool {
-        let at = |call: &Call| match call.state {
-            State::Served(on) | State::Queued(on) | State::Opening(Some(on)) if on == pod => true,
-            State::Failed => false,
-            State::Served(_) | State::Queued(_) | State::Opening(_) => call.front == Some(pod),
+    pub(super) fn any_at_pod(&self, pod: PodId) -> bool {
+        let at = |call: &SingleRequest| match call.state {
+            CallState::Served(on) | CallState::Queued(on) | CallState::Opening(Some(on)) if on == pod => true,
+            CallState::Failed => false,
+            CallState::Served(_) | CallState::Queued(_) | CallState::Opening(_) => call.front == Some(pod),
         };
         self.all.iter().any(|slab| slab.call.as_ref().is_some_and(at))
     }
     /// Whether any of the client's requests holds a pooled connection.
-    fn holds(&self, seat: Seat) -> bool {
-        let holds = |call: &Call| call.seat == seat && call.path.is_some() && call.state != State::Failed;
+    fn holds_connection(&self, seat: ClientLocation) -> bool {
+        let holds = |call: &SingleRequest| call.seat == seat && call.path.is_some() && call.state != CallState::Failed;
         self.all.iter().any(|slab| slab.call.as_ref().is_some_and(holds))
     }
     /// Removes and returns the client's oldest request that is waiting for a connection.
-    fn take_opening(&mut self, seat: Seat) -> Option<Call> {
-        let opening = |slab: &Slab| slab.call.filter(|it| it.seat == seat && matches!(it.state, State::Opening(_)));
+    fn take_oldest_connecting(&mut self, seat: ClientLocation) -> Option<SingleRequest> {
+        let opening =
+            |slab: &CallSlot| slab.call.filter(|it| it.seat == seat && matches!(it.state, CallState::Opening(_)));
         let found = self.all.iter().enumerate().filter_map(|(place, slab)| Some((opening(slab)?, place as u32)));
         let (call, place) = found.min_by_key(|(call, _)| call.number)?;
         self.remove(place);
         Some(call)
     }
     /// Drops all of the client's requests and returns how many there were.
-    pub(super) fn abandon(&mut self, seat: Seat) -> u64 {
+    pub(super) fn abandon_client(&mut self, seat: ClientLocation) -> u64 {
         self.take_where(|call| call.seat == seat).len() as u64
     }
 }
 
-impl Group {
+impl ClientGroup {
     /// Schedules the next arrival if the group's requests are simulated individually and none is scheduled.
-    pub(super) fn start_calls(&mut self, ctx: &mut Ctx<'_>) {
-        if self.manner == Manner::Calls && !self.calls.armed {
-            self.next_call(ctx);
+    pub(super) fn start_arrivals(&mut self, ctx: &mut Ctx<'_>) {
+        if self.manner == SimulationMode::Calls && !self.calls.armed {
+            self.schedule_next_arrival(ctx);
         }
     }
     /// Reschedules the next arrival after the request rate has changed.
-    pub(super) fn turn_calls(&mut self, ctx: &mut Ctx<'_>) {
-        if self.manner == Manner::Calls {
+    pub(super) fn reschedule_arrival(&mut self, ctx: &mut Ctx<'_>) {
+        if self.manner == SimulationMode::Calls {
             self.calls.since_turn = 0;
-            self.next_call(ctx);
+            self.schedule_next_arrival(ctx);
         }
     }
-    fn next_call(&mut self, ctx: &mut Ctx<'_>) {
+    fn schedule_next_arrival(&mut self, ctx: &mut Ctx<'_>) {
         let mut draw = ctx.draw(Purpose::Arrivals, self.name, self.calls.sent + 1);
         let arrivals = ctx.spec.groups[self.id].arrivals;
-        let next = self.clock.next(arrivals, ctx.now, self.calls.since_turn, &mut draw);
+        let next = self.clock.next_arrival(arrivals, ctx.now, self.calls.since_turn, &mut draw);
         self.calls.armed = next.is_some();
         let generation = self.calls.alarm.arm();
         if let Some(at) = next {
@@ -173,10 +174,10 @@ impl Group {
     }
 
     /// Sends one request and schedules the next arrival.
-    pub(super) fn arrive(
+    pub(super) fn on_arrival(
         &mut self,
         generation: crate::engine::Generation,
-        (backends, desks): (&Backends, &mut Desks),
+        (backends, desks): (&Backends, &mut PodQueues),
         ledger: &mut Ledger,
         ctx: &mut Ctx<'_>,
     ) {
@@ -186,59 +187,71 @@ impl Group {
         self.calls.sent += 1;
         self.calls.since_turn += 1;
         let number = self.calls.sent;
-        self.next_call(ctx);
+        self.schedule_next_arrival(ctx);
         if self.clients.is_empty() {
             return;
         }
         ledger.sent += 1;
         ledger.in_flight += 1;
-        self.attempt(number, ctx.spec.groups[self.id].retries, (backends, desks), ledger, ctx);
+        self.attempt_request(number, ctx.spec.groups[self.id].retries, (backends, desks), ledger, ctx);
     }
 
     /// Makes one attempt at a request that is already counted as in flight. `tries` is the number of retries left.
-    fn attempt(
+    fn attempt_request(
         &mut self,
         number: u64,
         tries: u32,
-        (backends, desks): (&Backends, &mut Desks),
+        (backends, desks): (&Backends, &mut PodQueues),
         ledger: &mut Ledger,
         ctx: &mut Ctx<'_>,
     ) {
-        self.stand(backends, ctx);
+        self.open_initial_connections(backends, ctx);
         ledger.attempts += 1;
         let mut draw = ctx.draw(Purpose::Outcomes, self.name.part(u64::from(tries)), number);
         let place = draw.below(self.clients.len() as u64) as usize;
         let idempotent = ctx.spec.groups[self.id].idempotent;
-        let connects = self.connects(ctx);
+        let connects = self.connection_rate(ctx);
         let client = &mut self.clients[place];
-        let picks = client.picks_between(ctx.now, ctx.now + SAMPLING, backends).per_target(backends).into_owned();
+        let picks = client
+            .outcomes_between(ctx.now, ctx.now + CONNTRACK_SAMPLE_WINDOW, backends)
+            .per_target(backends)
+            .into_owned();
         let seat = client.seat;
         // Only requests from unbounded pools hold a connection, so skip the scan for other connection modes.
         let last_used = ctx.spec.groups[self.id].connections == Connections::LastUsed;
-        let holds = last_used && self.calls.holds(seat);
-        let (got, chance) = client.pool.take_one(&picks, backends, (idempotent, holds), &mut draw);
+        let holds = last_used && self.calls.holds_connection(seat);
+        let (got, chance) = client.pool.send_one(&picks, backends, (idempotent, holds), &mut draw);
         // An attempt misrouted by a stale conntrack entry adds no new entry: its source port already has one.
         let is_hole = |pod: PodId| client.holes.iter().any(|(hole, _)| *hole == pod);
-        if let (Got::Lost((Some(pod), Loss::BlackHole)) | Got::Waits((Some(pod), _)), Some(_)) = (got, seat.node())
+        if let (CheckoutResult::Lost((Some(pod), Loss::BlackHole)) | CheckoutResult::Waits((Some(pod), _)), Some(_)) =
+            (got, seat.node())
             && is_hole(pod)
         {
-            client.stale.add_one(pod, ctx.now, connects);
+            client.stale.record_attempt(pod, ctx.now, connects);
         }
-        self.count(place, backends, ctx);
-        self.share_out(backends);
+        self.recount_client(place, backends, ctx);
+        self.update_shares(backends);
         if tries == 0 {
-            ledger.expected_lost += chance + (1.0 - chance) * self.lost_beyond();
+            ledger.expected_lost += chance + (1.0 - chance) * self.downstream_loss_fraction();
         }
-        let call =
-            Call { number, seat, begun: ctx.now, tries, state: State::Failed, front: None, via: None, path: None };
+        let call = SingleRequest {
+            number,
+            seat,
+            begun: ctx.now,
+            tries,
+            state: CallState::Failed,
+            front: None,
+            via: None,
+            path: None,
+        };
         match got {
-            Got::Lost(peril) => self.call_fails(peril, call, ledger, ctx),
-            Got::Served(path) => match self.end_of(path.pod, backends, &mut draw) {
-                Err(peril) => self.call_fails(peril, call, ledger, ctx),
+            CheckoutResult::Lost(peril) => self.on_attempt_failed(peril, call, ledger, ctx),
+            CheckoutResult::Served(path) => match self.sample_final_pod(path.pod, backends, &mut draw) {
+                Err(peril) => self.on_attempt_failed(peril, call, ledger, ctx),
                 Ok(pod) => self.begin_service((path, pod), call, (backends, desks), ledger, ctx),
             },
-            Got::Waits((pod, _)) => {
-                let (place, generation) = self.calls.put(Call { state: State::Opening(pod), ..call });
+            CheckoutResult::Waits((pod, _)) => {
+                let (place, generation) = self.calls.insert(SingleRequest { state: CallState::Opening(pod), ..call });
                 let timeout = ctx.spec.groups[self.id].timeout;
                 let gives_up = TrafficEvent::GivesUp { group: self.id, call: place, generation };
                 ctx.after(timeout, Event::Traffic(gives_up));
@@ -247,7 +260,7 @@ impl Group {
     }
 
     /// Returns the new connections per second per client. Keep-alive connections are rare enough to count as zero.
-    fn connects(&self, ctx: &Ctx<'_>) -> f64 {
+    fn connection_rate(&self, ctx: &Ctx<'_>) -> f64 {
         match ctx.spec.groups[self.id].connections {
             Connections::New => self.clock.rate.as_f64() / self.clients.len() as f64,
             Connections::KeptAlive { .. } | Connections::LastUsed | Connections::Stream { .. } => 0.0,
@@ -256,9 +269,9 @@ impl Group {
 
     fn begin_service(
         &mut self,
-        (path, pod): (Path, PodId),
-        call: Call,
-        (backends, desks): (&Backends, &mut Desks),
+        (path, pod): (ConnectionPath, PodId),
+        call: SingleRequest,
+        (backends, desks): (&Backends, &mut PodQueues),
         ledger: &mut Ledger,
         ctx: &mut Ctx<'_>,
     ) {
@@ -266,36 +279,36 @@ impl Group {
         let timeout = spec.timeout;
         let front = self.tier.is_some().then_some(path.pod);
         let held = (spec.connections == Connections::LastUsed).then_some(path);
-        let call = Call { path: held, front, via: path.via, ..call };
-        let Some(limit) = ctx.spec.apps[self.end()].concurrency else {
-            let lasting = self.sample_service(pod, call, backends, ctx) + self.head(ctx);
+        let call = SingleRequest { path: held, front, via: path.via, ..call };
+        let Some(limit) = ctx.spec.apps[self.backend_workload()].concurrency else {
+            let lasting = self.sample_service_time(pod, call, backends, ctx) + self.front_tier_latency(ctx);
             if lasting > timeout {
                 ledger.in_flight -= 1;
                 ledger.abandoned += 1;
                 return;
             }
-            let (place, generation) = self.calls.put(Call { state: State::Served(pod), ..call });
+            let (place, generation) = self.calls.insert(SingleRequest { state: CallState::Served(pod), ..call });
             let answered = TrafficEvent::Answered { group: self.id, call: place, generation };
-            return ctx.after(lasting + Group::delay(ctx), Event::Traffic(answered));
+            return ctx.after(lasting + ClientGroup::network_delay(ctx), Event::Traffic(answered));
         };
-        let (place, generation) = self.calls.put(Call { state: State::Queued(pod), ..call });
+        let (place, generation) = self.calls.insert(SingleRequest { state: CallState::Queued(pod), ..call });
         ctx.after(timeout, Event::Traffic(TrafficEvent::GivesUp { group: self.id, call: place, generation }));
         let desk = desks.entry(pod).or_default();
         if desk.busy < limit.max(1) {
             desk.busy += 1;
-            self.work(pod, place, generation, backends, ctx);
+            self.start_processing(pod, place, generation, backends, ctx);
         } else {
             desk.queue.push_back((self.id, place, generation));
         }
     }
-    fn sample_service(&self, pod: PodId, call: Call, backends: &Backends, ctx: &Ctx<'_>) -> Span {
+    fn sample_service_time(&self, pod: PodId, call: SingleRequest, backends: &Backends, ctx: &Ctx<'_>) -> Span {
         let mut draw: Draw = ctx.draw(Purpose::ServiceTime, self.name.part(u64::from(call.tries)), call.number);
-        let lasting = law(&ctx.spec.apps[self.end()], backends.works).sample(&mut draw);
+        let lasting = service_time_dist(&ctx.spec.apps[self.backend_workload()], backends.works).sample(&mut draw);
         let process = &backends.pods[pod];
-        lasting * (u64::from(backends.sort(pod).slower) * if process.is_warm() { 1 } else { 2 })
+        lasting * (u64::from(backends.serving_profile(pod).slower) * if process.is_warm() { 1 } else { 2 })
     }
     /// Starts processing a request on the pod. Returns `false` if the client is no longer waiting for it.
-    pub(super) fn work(
+    pub(super) fn start_processing(
         &mut self,
         pod: PodId,
         place: u32,
@@ -304,33 +317,33 @@ impl Group {
         ctx: &mut Ctx<'_>,
     ) -> bool {
         let Some(call) = self.calls.get(place, generation) else { return false };
-        let lasting = self.sample_service(pod, call, backends, ctx);
-        let answered_in = lasting + self.head(ctx);
+        let lasting = self.sample_service_time(pod, call, backends, ctx);
+        let answered_in = lasting + self.front_tier_latency(ctx);
         let gives_up_at = call.begun + ctx.spec.groups[self.id].timeout;
         let in_time = ctx.now + answered_in <= gives_up_at;
         if let Some(slab) = self.calls.all.get_mut(place as usize)
             && (in_time || call.begun == ctx.now)
         {
-            slab.call = Some(Call { state: State::Served(pod), ..call });
+            slab.call = Some(SingleRequest { state: CallState::Served(pod), ..call });
         }
         if in_time {
             let answered = TrafficEvent::Answered { group: self.id, call: place, generation };
             // A request that the pod finishes in time counts as answered, even if the return trip would exceed the
             // timeout.
-            let back = ctx.now + answered_in + Group::delay(ctx);
+            let back = ctx.now + answered_in + ClientGroup::network_delay(ctx);
             ctx.at(back.min(gives_up_at - Span::nanos(1)), Event::Traffic(answered));
         }
-        let process = backends.pods[pod].number();
+        let process = backends.pods[pod].generation();
         ctx.after(lasting, Event::Traffic(TrafficEvent::Frees { pod, process }));
         true
     }
 
     /// Completes a request. Its connection returns to the pool or goes to a request that is waiting for one.
-    pub(super) fn answered(
+    pub(super) fn complete_request(
         &mut self,
         place: u32,
         generation: u32,
-        (backends, desks): (&Backends, &mut Desks),
+        (backends, desks): (&Backends, &mut PodQueues),
         ledger: &mut Ledger,
         ctx: &mut Ctx<'_>,
     ) {
@@ -338,56 +351,56 @@ impl Group {
         self.calls.remove(place);
         ledger.in_flight -= 1;
         ledger.ok += 1;
-        let (Some(path), Ok(client)) = (call.path, self.place_of(call.seat)) else { return };
-        if !self.clients[client].pool.give_back(path, backends) {
+        let (Some(path), Ok(client)) = (call.path, self.find_client(call.seat)) else { return };
+        if !self.clients[client].pool.check_in(path, backends) {
             return;
         }
-        if let Some(waiting) = self.calls.take_opening(call.seat)
-            && let Some(path) = self.clients[client].pool.take_back()
+        if let Some(waiting) = self.calls.take_oldest_connecting(call.seat)
+            && let Some(path) = self.clients[client].pool.pop_most_recent()
         {
             let name = self.name.part(u64::from(waiting.tries)).part(1);
             let mut draw = ctx.draw(Purpose::Outcomes, name, waiting.number);
-            return match self.end_of(path.pod, backends, &mut draw) {
+            return match self.sample_final_pod(path.pod, backends, &mut draw) {
                 Ok(pod) => self.begin_service((path, pod), waiting, (backends, desks), ledger, ctx),
-                Err(peril) => self.call_fails(peril, waiting, ledger, ctx),
+                Err(peril) => self.on_attempt_failed(peril, waiting, ledger, ctx),
             };
         }
-        self.count(client, backends, ctx);
+        self.recount_client(client, backends, ctx);
     }
     /// Handles a client timeout: the request queued too long, never got a connection, or was processed too slowly.
-    pub(super) fn gives_up(&mut self, place: u32, generation: u32, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
+    pub(super) fn on_client_timeout(&mut self, place: u32, generation: u32, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
         let Some(call) = self.calls.get(place, generation) else { return };
         self.calls.remove(place);
         match call.state {
-            State::Queued(pod) => {
+            CallState::Queued(pod) => {
                 // Overload depends on the request rate, so the time at risk is the time that this request actually
                 // waited.
-                self.exposure.add(call.begun, ctx.now);
+                self.exposure.add_period(call.begun, ctx.now);
                 let (group, lasting) = (self.id, ctx.now.since(call.begun));
                 ctx.note(Fact::Exposed { group, pod: Some(pod), loss: Loss::Overload, lasting });
                 if call.tries == 0 {
                     ledger.expected_lost += 1.0;
                 }
-                self.call_fails((Some(pod), Loss::Overload), call, ledger, ctx);
+                self.on_attempt_failed((Some(pod), Loss::Overload), call, ledger, ctx);
             }
-            State::Opening(pod) => {
+            CallState::Opening(pod) => {
                 if call.tries == 0 {
                     ledger.expected_lost += 1.0;
                 }
-                self.call_fails((pod, Loss::BlackHole), call, ledger, ctx);
+                self.on_attempt_failed((pod, Loss::BlackHole), call, ledger, ctx);
             }
-            State::Served(_) | State::Failed => {
+            CallState::Served(_) | CallState::Failed => {
                 ledger.in_flight -= 1;
                 ledger.abandoned += 1;
             }
         }
     }
     /// Retries a request whose last attempt failed.
-    pub(super) fn retry(
+    pub(super) fn retry_request(
         &mut self,
         place: u32,
         generation: u32,
-        (backends, desks): (&Backends, &mut Desks),
+        (backends, desks): (&Backends, &mut PodQueues),
         ledger: &mut Ledger,
         ctx: &mut Ctx<'_>,
     ) {
@@ -396,20 +409,20 @@ impl Group {
             return;
         }
         self.calls.remove(place);
-        self.attempt(call.number, call.tries, (backends, desks), ledger, ctx);
+        self.attempt_request(call.number, call.tries, (backends, desks), ledger, ctx);
     }
 
     /// Handles a failed attempt: schedules a retry if one is allowed, and otherwise counts the request as lost.
-    fn call_fails(&mut self, peril: Peril, call: Call, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
+    fn on_attempt_failed(&mut self, peril: LossRisk, call: SingleRequest, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
         let spec = &ctx.spec.groups[self.id];
         let (pod, loss) = peril;
-        if call.tries > 0 && within(spec.retry_budget, self.calls.retried, self.calls.sent) {
+        if call.tries > 0 && within_retry_budget(spec.retry_budget, self.calls.retried, self.calls.sent) {
             self.calls.retried += 1;
             // A request that timed out in the queue has already waited for the timeout.
-            let known = if loss == Loss::Overload { Span::ZERO } else { notice_after(loss, spec.timeout) };
+            let known = if loss == Loss::Overload { Span::ZERO } else { failure_detection_delay(loss, spec.timeout) };
             let wait = known + spec.retry_backoff;
-            let again = Call { tries: call.tries - 1, state: State::Failed, ..call };
-            let (place, generation) = self.calls.put(again);
+            let again = SingleRequest { tries: call.tries - 1, state: CallState::Failed, ..call };
+            let (place, generation) = self.calls.insert(again);
             let retries = TrafficEvent::Retries { group: self.id, call: place, generation };
             return ctx.after(wait, Event::Traffic(retries));
         }
@@ -423,75 +436,95 @@ impl Group {
 
     /// Applies a pod's shutdown or failure to its individually simulated requests. Actual losses also count as expected
     /// losses.
-    pub(super) fn strike_calls(&mut self, pod: PodId, blow: Blow, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
+    pub(super) fn interrupt_calls_to_pod(
+        &mut self,
+        pod: PodId,
+        blow: Interruption,
+        ledger: &mut Ledger,
+        ctx: &mut Ctx<'_>,
+    ) {
         let spec = &ctx.spec.groups[self.id];
-        let (delay, now, tier) = (Group::delay(ctx), ctx.now, self.tier.clone());
-        let fate_of = |call: &Call| {
-            let zone = |delay| if now.since(call.begun) < delay { Zone::Wire } else { Zone::Service };
+        let (delay, now, tier) = (ClientGroup::network_delay(ctx), ctx.now, self.tier.clone());
+        let fate_of = |call: &SingleRequest| {
+            let zone = |delay| if now.since(call.begun) < delay { RequestStage::Wire } else { RequestStage::Service };
             match &tier {
-                Some(tier) if call.front != Some(pod) => tier.fate(blow, zone(tier.reaches_after), spec.idempotent),
-                Some(_) | None => fate(blow, zone(delay), spec.connections, spec.idempotent),
+                Some(tier) if call.front != Some(pod) => {
+                    tier.proxied_outcome(blow, zone(tier.reaches_after), spec.idempotent)
+                }
+                Some(_) | None => in_flight_outcome(blow, zone(delay), spec.connections, spec.idempotent),
             }
         };
-        let front = |call: &Call| call.front == Some(pod) && call.state != State::Failed;
-        let here = |call: &Call| match call.state {
-            State::Served(on) | State::Queued(on) => on == pod,
-            State::Opening(_) | State::Failed => false,
+        let front = |call: &SingleRequest| call.front == Some(pod) && call.state != CallState::Failed;
+        let here = |call: &SingleRequest| match call.state {
+            CallState::Served(on) | CallState::Queued(on) => on == pod,
+            CallState::Opening(_) | CallState::Failed => false,
         };
-        let hit = self.calls.take_where(|call| (here(call) || front(call)) && fate_of(call) != Fate::Spared);
+        let hit = self.calls.take_where(|call| (here(call) || front(call)) && fate_of(call) != InFlightOutcome::Spared);
         let hit = hit.into_iter().map(|call| (fate_of(&call), call)).collect();
-        self.befall_calls(Some(pod), hit, ledger, ctx);
+        self.apply_call_outcomes(Some(pod), hit, ledger, ctx);
     }
     /// Applies a load balancer target's failure to the individually simulated requests that went through it.
-    pub(super) fn strike_calls_by(&mut self, target: Target, blow: Blow, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
+    pub(super) fn interrupt_calls_via_target(
+        &mut self,
+        target: Target,
+        blow: Interruption,
+        ledger: &mut Ledger,
+        ctx: &mut Ctx<'_>,
+    ) {
         let spec = &ctx.spec.groups[self.id];
-        let (delay, now) = (Group::delay(ctx), ctx.now);
-        let fate_of = |call: &Call| {
-            let zone = if now.since(call.begun) < delay { Zone::Wire } else { Zone::Service };
-            fate(blow, zone, spec.connections, spec.idempotent)
+        let (delay, now) = (ClientGroup::network_delay(ctx), ctx.now);
+        let fate_of = |call: &SingleRequest| {
+            let zone = if now.since(call.begun) < delay { RequestStage::Wire } else { RequestStage::Service };
+            in_flight_outcome(blow, zone, spec.connections, spec.idempotent)
         };
-        let hit = self.calls.take_where(|call| call.seat == Seat::Outside && call.comes_by(target));
+        let hit = self.calls.take_where(|call| call.seat == ClientLocation::Outside && call.goes_through(target));
         let hit = hit.into_iter().map(|call| (fate_of(&call), call)).collect();
-        self.befall_calls(None, hit, ledger, ctx);
+        self.apply_call_outcomes(None, hit, ledger, ctx);
     }
-    fn befall_calls(&mut self, pod: Option<PodId>, hit: Vec<(Fate, Call)>, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
+    fn apply_call_outcomes(
+        &mut self,
+        pod: Option<PodId>,
+        hit: Vec<(InFlightOutcome, SingleRequest)>,
+        ledger: &mut Ledger,
+        ctx: &mut Ctx<'_>,
+    ) {
         for (fate, call) in hit {
             match fate {
-                Fate::Spared => {}
-                Fate::Repeated => {
-                    let (place, generation) = self.calls.put(Call { state: State::Failed, ..call });
+                InFlightOutcome::Spared => {}
+                InFlightOutcome::Repeated => {
+                    let (place, generation) = self.calls.insert(SingleRequest { state: CallState::Failed, ..call });
                     ledger.attempts -= 1;
                     let again = TrafficEvent::Retries { group: self.id, call: place, generation };
                     ctx.after(Span::ZERO, Event::Traffic(again));
                 }
-                Fate::Lost(loss) => {
+                InFlightOutcome::Lost(loss) => {
                     if call.tries == 0 {
                         ledger.expected_lost += 1.0;
                     }
-                    self.call_fails((pod, loss), call, ledger, ctx);
+                    self.on_attempt_failed((pod, loss), call, ledger, ctx);
                 }
             }
         }
     }
     /// Fails the in-flight requests of clients on a node that has lost its network link.
-    pub(super) fn silence_calls(&mut self, node: NodeId, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
-        for call in self.calls.take_where(|call| call.seat.node() == Some(node) && call.state != State::Failed) {
+    pub(super) fn fail_calls_from_node(&mut self, node: NodeId, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
+        for call in self.calls.take_where(|call| call.seat.node() == Some(node) && call.state != CallState::Failed) {
             if call.tries == 0 {
                 ledger.expected_lost += 1.0;
             }
-            self.call_fails((None, Loss::BlackHole), call, ledger, ctx);
+            self.on_attempt_failed((None, Loss::BlackHole), call, ledger, ctx);
         }
     }
     /// Pops the next request from the pod's queue.
-    pub(super) fn next_in_queue(desks: &mut Desks, pod: PodId) -> Option<CallId> {
+    pub(super) fn next_in_queue(desks: &mut PodQueues, pod: PodId) -> Option<SingleRequestId> {
         desks.get_mut(&pod)?.queue.pop_front()
     }
 }
 
 /// Window over which stale conntrack entries are averaged for a single request.
-const SAMPLING: Span = Span::millis(10);
+const CONNTRACK_SAMPLE_WINDOW: Span = Span::millis(10);
 
 /// Whether the retry budget, a fraction of the requests sent, allows one more retry.
-fn within(budget: Option<Ratio>, retried: u64, sent: u64) -> bool {
+fn within_retry_budget(budget: Option<Ratio>, retried: u64, sent: u64) -> bool {
     budget.is_none_or(|share| u128::from(retried + 1) * 1_000_000 <= u128::from(sent) * u128::from(share.ppm()))
 }

@@ -5,30 +5,30 @@
 
 use std::sync::Arc;
 
-use super::backends::{Answer, Backends};
-use super::busy::Busy;
-use super::exposure::Peril;
-use super::last_used::Got;
-use super::picks::{Path, Picks};
+use super::backends::{Backends, ConnectResponse};
+use super::busy::BusyDistribution;
+use super::exposure::LossRisk;
+use super::last_used::CheckoutResult;
+use super::picks::{ConnectOutcomes, ConnectionPath};
 use crate::engine::Draw;
 use crate::world::ids::PodId;
 use crate::world::messages::fact::Loss;
 
 /// One client's connection pool. For streaming clients, each connection is one stream and no slot is empty.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Pool {
+pub(super) struct ConnectionPool {
     /// Number of connection slots.
     pub(super) size: u64,
     /// Open connections, grouped by path and by whether they are orphaned.
-    pub(super) open: Vec<Open>,
+    pub(super) open: Vec<OpenConnections>,
     /// For an unbounded pool, the distribution of busy connections. `open` is then ordered most recently used first.
-    pub(super) busy: Option<Arc<Busy>>,
+    pub(super) busy: Option<Arc<BusyDistribution>>,
 }
 
 /// A number of open connections that share one path to a pod.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Open {
-    pub(super) path: Path,
+pub(super) struct OpenConnections {
+    pub(super) path: ConnectionPath,
     pub(super) count: u64,
     /// Whether the server process has died without the client being notified.
     pub(super) orphan: bool,
@@ -36,7 +36,7 @@ pub(super) struct Open {
 
 /// The outcome of the next request on an open connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Slot {
+pub(super) enum ConnectionHealth {
     /// The request gets a response.
     Live,
     /// The request gets a response that announces that the connection will close.
@@ -49,129 +49,132 @@ pub(super) enum Slot {
 
 /// The outcome of requests that used empty or unhealthy pool slots.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Used {
+pub(super) struct PoolOutcome {
     /// Lost requests as `(cause, count, expected count)`.
-    pub(super) lost: Vec<(Peril, u64, f64)>,
+    pub(super) lost: Vec<(LossRisk, u64, f64)>,
     /// Expected number of connection attempts.
     pub(super) tries: f64,
 }
 
 /// Connection attempts: how many did and did not fill a pool slot, and the expected total.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Tries {
+pub(super) struct ConnectAttempts {
     pub(super) filled: u64,
     pub(super) not_filled: u64,
     pub(super) mean: f64,
 }
 
-impl Open {
-    pub(super) fn slot(&self, backends: &Backends) -> Slot {
-        match (backends.answer(self.path.via, self.path.pod), self.orphan) {
-            (Answer::Silent, _) => Slot::Dead,
-            (Answer::Refuses | Answer::Serves, true) => Slot::Broken,
-            (Answer::Refuses, false) => Slot::Live,
-            (Answer::Serves, false) if backends.is_announcing(self.path.pod) => Slot::Told,
-            (Answer::Serves, false) => Slot::Live,
+impl OpenConnections {
+    pub(super) fn health(&self, backends: &Backends) -> ConnectionHealth {
+        match (backends.connect_response(self.path.via, self.path.pod), self.orphan) {
+            (ConnectResponse::Silent, _) => ConnectionHealth::Dead,
+            (ConnectResponse::Refuses | ConnectResponse::Serves, true) => ConnectionHealth::Broken,
+            (ConnectResponse::Refuses, false) => ConnectionHealth::Live,
+            (ConnectResponse::Serves, false) if backends.is_announcing_shutdown(self.path.pod) => {
+                ConnectionHealth::Told
+            }
+            (ConnectResponse::Serves, false) => ConnectionHealth::Live,
         }
     }
 }
 
-impl Pool {
-    pub(super) fn new(size: u64) -> Pool {
-        Pool { size, open: Vec::new(), busy: None }
+impl ConnectionPool {
+    pub(super) fn new(size: u64) -> ConnectionPool {
+        ConnectionPool { size, open: Vec::new(), busy: None }
     }
     /// Returns the number of slots without a connection.
-    pub(super) fn empty(&self) -> u64 {
+    pub(super) fn empty_slots(&self) -> u64 {
         self.size.saturating_sub(self.open.iter().map(|open| open.count).sum())
     }
     /// Returns the fraction of requests that open a new connection.
-    pub(super) fn picked(&self) -> f64 {
+    pub(super) fn new_connection_fraction(&self) -> f64 {
         match &self.busy {
-            Some(busy) => 1.0 - busy.carried(self.open.iter().map(|open| open.count).sum()),
-            None if self.size > 0 => self.empty() as f64 / self.size as f64,
+            Some(busy) => 1.0 - busy.fraction_carried_by(self.open.iter().map(|open| open.count).sum()),
+            None if self.size > 0 => self.empty_slots() as f64 / self.size as f64,
             None => 1.0,
         }
     }
     /// Returns each group of open connections with the fraction of requests that it carries.
-    pub(super) fn parts(&self) -> impl Iterator<Item = (&Open, f64)> {
+    pub(super) fn request_fractions(&self) -> impl Iterator<Item = (&OpenConnections, f64)> {
         let in_slots = if self.busy.is_none() { &self.open[..] } else { &[] };
         let in_slots = in_slots.iter().map(|open| (open, open.count as f64 / self.size as f64));
-        in_slots.chain(self.busy.iter().flat_map(|busy| self.carried(busy)))
+        in_slots.chain(self.busy.iter().flat_map(|busy| self.fractions_by_recency(busy)))
     }
     /// Returns the non-orphaned connections to the pod as `(count, fraction of requests per connection)`.
-    pub(super) fn held(&self, pod: PodId) -> impl Iterator<Item = (u64, f64)> {
-        let parts = self.parts().filter(move |(open, _)| open.path.pod == pod && !open.orphan);
+    pub(super) fn connections_to(&self, pod: PodId) -> impl Iterator<Item = (u64, f64)> {
+        let parts = self.request_fractions().filter(move |(open, _)| open.path.pod == pod && !open.orphan);
         parts.map(|(open, part)| (open.count, part / open.count as f64))
     }
     /// Adds `count` open connections on `path`.
-    pub(super) fn add(&mut self, path: Path, count: u64) {
+    pub(super) fn add(&mut self, path: ConnectionPath, count: u64) {
         if count == 0 {
             return;
         }
         match self.open.iter_mut().find(|open| open.path == path && !open.orphan) {
             Some(open) => open.count += count,
-            None => self.open.push(Open { path, count, orphan: false }),
+            None => self.open.push(OpenConnections { path, count, orphan: false }),
         }
     }
     /// Returns the number of non-orphaned connections to the pod.
-    pub(super) fn to(&self, pod: PodId) -> u64 {
+    pub(super) fn count_to(&self, pod: PodId) -> u64 {
         self.open.iter().filter(|open| open.path.pod == pod && !open.orphan).map(|open| open.count).sum()
     }
     /// Closes the connections to the pod. Those on which the client cannot be notified remain as orphans.
-    pub(super) fn close(&mut self, pod: PodId, backends: &Backends) {
+    pub(super) fn close_connections_to(&mut self, pod: PodId, backends: &Backends) {
         for open in self.open.iter_mut().filter(|open| open.path.pod == pod) {
             open.orphan = true;
         }
-        self.open.retain(|o| o.path.pod != pod || backends.answer(o.path.via, pod) == Answer::Silent);
+        self.open
+            .retain(|o| o.path.pod != pod || backends.connect_response(o.path.via, pod) == ConnectResponse::Silent);
     }
     /// Whether every request finds a healthy connection that stays open, so that requests cannot change the pool.
-    pub(super) fn is_plain(&self, backends: &Backends) -> bool {
+    pub(super) fn is_stable(&self, backends: &Backends) -> bool {
         let complete = match &self.busy {
-            Some(busy) => busy.opens(self.open.iter().map(|open| open.count).sum()) <= 0.0,
-            None => self.empty() == 0,
+            Some(busy) => busy.new_connection_fraction(self.open.iter().map(|open| open.count).sum()) <= 0.0,
+            None => self.empty_slots() == 0,
         };
-        complete && self.open.iter().all(|open| open.slot(backends) == Slot::Live)
+        complete && self.open.iter().all(|open| open.health(backends) == ConnectionHealth::Live)
     }
     /// Whether any connection will fail its next request.
     pub(super) fn has_broken(&self, backends: &Backends) -> bool {
-        self.open.iter().any(|open| matches!(open.slot(backends), Slot::Dead | Slot::Broken))
+        self.open.iter().any(|open| matches!(open.health(backends), ConnectionHealth::Dead | ConnectionHealth::Broken))
     }
     /// Whether any connection will still answer its next request.
     pub(super) fn has_live(&self, backends: &Backends) -> bool {
-        self.open.iter().any(|open| matches!(open.slot(backends), Slot::Live | Slot::Told))
+        self.open.iter().any(|open| matches!(open.health(backends), ConnectionHealth::Live | ConnectionHealth::Told))
     }
     /// Opens all missing connections at once, as for connections that existed before the run.
-    pub(super) fn stand(&mut self, picks: &Picks, backends: &Backends, draw: &mut Draw) {
+    pub(super) fn open_initial_connections(&mut self, picks: &ConnectOutcomes, backends: &Backends, draw: &mut Draw) {
         match &self.busy {
             Some(busy) if self.open.is_empty() => {
-                let filled = busy.in_steady_state(draw.unit());
-                self.put_first(filled, picks, backends, draw);
+                let filled = busy.sample_pool_size(draw.unit());
+                self.open_as_most_recent(filled, picks, backends, draw);
             }
             Some(_) => {}
-            None => self.fill(self.empty(), picks, backends, draw),
+            None => self.open_connections(self.empty_slots(), picks, backends, draw),
         }
     }
 
     /// Sends `sent` requests (expected value `mean`) through the pool, updates its connections and returns the losses.
-    pub(super) fn take(
+    pub(super) fn send_requests(
         &mut self,
         (sent, mean): (u64, f64),
-        picks: &Picks,
+        picks: &ConnectOutcomes,
         backends: &Backends,
         idempotent: bool,
         draw: &mut Draw,
-    ) -> Used {
+    ) -> PoolOutcome {
         if let Some(busy) = self.busy.clone() {
-            return self.take_last_used((sent, mean), picks, backends, idempotent, &busy, draw);
+            return self.send_requests_unbounded((sent, mean), picks, backends, idempotent, &busy, draw);
         }
-        let mut used = Used::default();
-        let mut tries = Tries::default();
+        let mut used = PoolOutcome::default();
+        let mut tries = ConnectAttempts::default();
         let (mut left, mut slots) = (sent, self.size);
         let per_slot = if self.size == 0 { 0.0 } else { mean / self.size as f64 };
-        let fills = picks.keeping(backends);
-        let empty = self.empty();
+        let fills = picks.keep_alive_probability(backends);
+        let empty = self.empty_slots();
         let kinds: Vec<(Option<usize>, u64)> = (0..self.open.len())
-            .filter(|i| self.open[*i].slot(backends) != Slot::Live)
+            .filter(|i| self.open[*i].health(backends) != ConnectionHealth::Live)
             .map(|i| (Some(i), self.open[i].count))
             .chain([(None, empty)])
             .collect();
@@ -183,48 +186,48 @@ impl Pool {
                 let of_slot = draw.binomial(hits, 1.0 / (count - slot) as f64);
                 hits -= of_slot;
                 let rest = match place {
-                    Some(place) => self.first(place, of_slot, idempotent, backends, &mut used),
+                    Some(place) => self.use_unhealthy_slot(place, of_slot, idempotent, backends, &mut used),
                     None => of_slot,
                 };
-                tries.run(rest, fills, draw);
+                tries.try_until_connected(rest, fills, draw);
             }
-            let slot = place.map(|place| (self.open[place].slot(backends), self.open[place].path.pod));
-            expect(slot, count as f64, per_slot, fills, idempotent, &mut tries, &mut used);
+            let slot = place.map(|place| (self.open[place].health(backends), self.open[place].path.pod));
+            add_expected_losses(slot, count as f64, per_slot, fills, idempotent, &mut tries, &mut used);
         }
         self.open.retain(|open| open.count > 0);
-        spread(&tries, picks, 1.0 - fills, draw, &mut used);
-        self.fill(tries.filled, picks, backends, draw);
+        attribute_failed_attempts(&tries, picks, 1.0 - fills, draw, &mut used);
+        self.open_connections(tries.filled, picks, backends, draw);
         used.tries = tries.mean;
         used
     }
 
     /// Sends one request and returns its outcome and its probability of being lost. `holds` says whether other requests
     /// of the client hold connections.
-    pub(super) fn take_one(
+    pub(super) fn send_one(
         &mut self,
-        picks: &Picks,
+        picks: &ConnectOutcomes,
         backends: &Backends,
         (idempotent, holds): (bool, bool),
         draw: &mut Draw,
-    ) -> (Got, f64) {
+    ) -> (CheckoutResult, f64) {
         if self.busy.is_some() {
-            return self.take_idle(picks, backends, idempotent, holds, draw);
+            return self.check_out(picks, backends, idempotent, holds, draw);
         }
-        let (met, chance) = self.take_slot(picks, backends, idempotent, draw);
-        (met.map_or_else(Got::Lost, Got::Served), chance)
+        let (met, chance) = self.send_on_random_slot(picks, backends, idempotent, draw);
+        (met.map_or_else(CheckoutResult::Lost, CheckoutResult::Served), chance)
     }
-    fn take_slot(
+    fn send_on_random_slot(
         &mut self,
-        picks: &Picks,
+        picks: &ConnectOutcomes,
         backends: &Backends,
         idempotent: bool,
         draw: &mut Draw,
-    ) -> (Result<Path, Peril>, f64) {
-        let fails = 1.0 - picks.served();
+    ) -> (Result<ConnectionPath, LossRisk>, f64) {
+        let fails = 1.0 - picks.success_probability();
         if self.size == 0 {
-            return (picks.pick(draw.unit()), fails);
+            return (picks.sample(draw.unit()), fails);
         }
-        let chance = self.chance(fails, backends, idempotent);
+        let chance = self.loss_probability(fails, backends, idempotent);
         let mut slot = draw.below(self.size);
         for place in 0..self.open.len() {
             let open = self.open[place];
@@ -232,12 +235,12 @@ impl Pool {
                 slot -= open.count;
                 continue;
             }
-            let met = match open.slot(backends) {
-                Slot::Live => return (Ok(open.path), chance),
-                Slot::Told => Some(Ok(open.path)),
-                Slot::Dead => Some(Err((Some(open.path.pod), Loss::BlackHole))),
-                Slot::Broken if idempotent => None,
-                Slot::Broken => Some(Err((Some(open.path.pod), Loss::Reset))),
+            let met = match open.health(backends) {
+                ConnectionHealth::Live => return (Ok(open.path), chance),
+                ConnectionHealth::Told => Some(Ok(open.path)),
+                ConnectionHealth::Dead => Some(Err((Some(open.path.pod), Loss::BlackHole))),
+                ConnectionHealth::Broken if idempotent => None,
+                ConnectionHealth::Broken => Some(Err((Some(open.path.pod), Loss::Reset))),
             };
             self.open[place].count -= 1;
             self.open.retain(|open| open.count > 0);
@@ -246,43 +249,50 @@ impl Pool {
             }
             break;
         }
-        let met = picks.pick(draw.unit());
+        let met = picks.sample(draw.unit());
         if let Ok(path) = met
-            && !backends.is_announcing(path.pod)
+            && !backends.is_announcing_shutdown(path.pod)
         {
             self.add(path, 1);
         }
         (met, chance)
     }
-    fn chance(&self, fails: f64, backends: &Backends, idempotent: bool) -> f64 {
-        let of = |open: &Open| {
+    fn loss_probability(&self, fails: f64, backends: &Backends, idempotent: bool) -> f64 {
+        let of = |open: &OpenConnections| {
             let share = open.count as f64 / self.size as f64;
-            match open.slot(backends) {
-                Slot::Live | Slot::Told => 0.0,
-                Slot::Broken if idempotent => share * fails,
-                Slot::Dead | Slot::Broken => share,
+            match open.health(backends) {
+                ConnectionHealth::Live | ConnectionHealth::Told => 0.0,
+                ConnectionHealth::Broken if idempotent => share * fails,
+                ConnectionHealth::Dead | ConnectionHealth::Broken => share,
             }
         };
-        self.open.iter().map(of).sum::<f64>() + fails * self.empty() as f64 / self.size as f64
+        self.open.iter().map(of).sum::<f64>() + fails * self.empty_slots() as f64 / self.size as f64
     }
 
     /// Applies the first of `requests` to an unhealthy slot and closes its connection. Returns how many requests then
     /// need a new connection.
-    fn first(&mut self, place: usize, requests: u64, idempotent: bool, backends: &Backends, used: &mut Used) -> u64 {
+    fn use_unhealthy_slot(
+        &mut self,
+        place: usize,
+        requests: u64,
+        idempotent: bool,
+        backends: &Backends,
+        used: &mut PoolOutcome,
+    ) -> u64 {
         if requests == 0 {
             return 0;
         }
-        let slot = self.open[place].slot(backends);
+        let slot = self.open[place].health(backends);
         let pod = Some(self.open[place].path.pod);
         self.open[place].count -= 1;
         match slot {
-            Slot::Live | Slot::Told => requests - 1,
-            Slot::Dead => {
+            ConnectionHealth::Live | ConnectionHealth::Told => requests - 1,
+            ConnectionHealth::Dead => {
                 used.lost.push(((pod, Loss::BlackHole), 1, 0.0));
                 requests - 1
             }
-            Slot::Broken if idempotent => requests,
-            Slot::Broken => {
+            ConnectionHealth::Broken if idempotent => requests,
+            ConnectionHealth::Broken => {
                 used.lost.push(((pod, Loss::Reset), 1, 0.0));
                 requests - 1
             }
@@ -290,29 +300,35 @@ impl Pool {
     }
 
     /// Opens `filled` new connections, distributed randomly according to `picks`.
-    pub(super) fn fill(&mut self, filled: u64, picks: &Picks, backends: &Backends, draw: &mut Draw) {
+    pub(super) fn open_connections(
+        &mut self,
+        filled: u64,
+        picks: &ConnectOutcomes,
+        backends: &Backends,
+        draw: &mut Draw,
+    ) {
         if filled == 0 {
             return;
         }
         let picks = picks.per_target(backends);
         let mut left = filled;
-        let mut share = picks.keeping(backends);
-        for (path, part) in picks.good.iter().filter(|(path, _)| !backends.is_announcing(path.pod)) {
+        let mut share = picks.keep_alive_probability(backends);
+        for (path, part) in picks.good.iter().filter(|(path, _)| !backends.is_announcing_shutdown(path.pod)) {
             let count = if share <= *part { left } else { draw.binomial(left, part / share) };
             share -= part;
             left -= count;
             self.add(*path, count);
         }
         // Assign any remainder from rounding to the last path.
-        if let Some((path, _)) = picks.good.iter().rev().find(|(path, _)| !backends.is_announcing(path.pod)) {
+        if let Some((path, _)) = picks.good.iter().rev().find(|(path, _)| !backends.is_announcing_shutdown(path.pod)) {
             self.add(*path, left);
         }
     }
 }
 
-impl Tries {
+impl ConnectAttempts {
     /// Sends `requests` on one empty slot, one after another, until one opens a connection (probability `fills` each).
-    fn run(&mut self, requests: u64, fills: f64, draw: &mut Draw) {
+    fn try_until_connected(&mut self, requests: u64, fills: f64, draw: &mut Draw) {
         if requests == 0 {
             return;
         }
@@ -329,14 +345,14 @@ impl Tries {
 }
 
 /// Adds the expected losses and connection attempts of `count` slots that each get `per_slot` requests on average.
-fn expect(
-    slot: Option<(Slot, PodId)>,
+fn add_expected_losses(
+    slot: Option<(ConnectionHealth, PodId)>,
     count: f64,
     per_slot: f64,
     fills: f64,
     idempotent: bool,
-    tries: &mut Tries,
-    used: &mut Used,
+    tries: &mut ConnectAttempts,
+    used: &mut PoolOutcome,
 ) {
     let first = -libm::expm1(-per_slot);
     let from_start = if fills > 0.0 { -libm::expm1(-per_slot * fills) / fills } else { per_slot };
@@ -350,10 +366,10 @@ fn expect(
     };
     let (lost, made) = match slot {
         None => (None, from_start),
-        Some((Slot::Live | Slot::Told, _)) => (None, after_first),
-        Some((Slot::Dead, pod)) => (Some((Some(pod), Loss::BlackHole)), after_first),
-        Some((Slot::Broken, _)) if idempotent => (None, from_start),
-        Some((Slot::Broken, pod)) => (Some((Some(pod), Loss::Reset)), after_first),
+        Some((ConnectionHealth::Live | ConnectionHealth::Told, _)) => (None, after_first),
+        Some((ConnectionHealth::Dead, pod)) => (Some((Some(pod), Loss::BlackHole)), after_first),
+        Some((ConnectionHealth::Broken, _)) if idempotent => (None, from_start),
+        Some((ConnectionHealth::Broken, pod)) => (Some((Some(pod), Loss::Reset)), after_first),
     };
     tries.mean += count * made;
     if let Some(peril) = lost {
@@ -363,7 +379,13 @@ fn expect(
 
 /// Distributes the attempts that left no open connection over the failure causes. The remainder were answered by a
 /// draining pod.
-pub(super) fn spread(tries: &Tries, picks: &Picks, share: f64, draw: &mut Draw, used: &mut Used) {
+pub(super) fn attribute_failed_attempts(
+    tries: &ConnectAttempts,
+    picks: &ConnectOutcomes,
+    share: f64,
+    draw: &mut Draw,
+    used: &mut PoolOutcome,
+) {
     let (mut left, mut share) = (tries.not_filled, share);
     for (peril, part) in &picks.bad {
         let count = if share <= *part { left } else { draw.binomial(left, part / share) };

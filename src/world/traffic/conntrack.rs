@@ -12,25 +12,25 @@ use crate::base::{Span, Time};
 use crate::world::ids::PodId;
 
 /// Lifetime of a conntrack entry for an unanswered SYN: `nf_conntrack_tcp_timeout_syn_sent`, Linux.
-pub(super) const SYN_SENT: Span = Span::secs(120);
+pub(super) const SYN_SENT_TIMEOUT: Span = Span::secs(120);
 /// Number of source ports available to an outgoing connection: half of `ip_local_port_range` 32768 to 60999, Linux.
-const PORTS: f64 = 14_116.0;
+const SOURCE_PORTS: f64 = 14_116.0;
 /// Mean step through the usable source ports. The kernel starts each search 2 to 16 port numbers further on, which is 1
 /// to 8 usable ports. Source: `net/ipv4/inet_hashtables.c`, `__inet_hash_connect`, Linux 5.18.
-const STEP: f64 = 4.5;
+const MEAN_PORT_STEP: f64 = 4.5;
 /// Source port cycles shorter than this many seconds are treated as continuous: the same hits are spread over an
 /// entry's lifetime. Each distinct cycle adds two intervals, so a black hole adds at most 32 at any request rate.
-const SHORT_ROUND: f64 = 7.5;
+const MIN_PORT_CYCLE_SECS: f64 = 7.5;
 
 /// Limits on the number of batches and of pod entries in them. Above either limit, the batches closest in time are
 /// merged, which bounds the cost of a long black hole.
 const BATCHES_MAX: usize = 128;
-const PARTS_MAX: usize = 8_192;
+const POD_ENTRIES_MAX: usize = 8_192;
 
 /// The conntrack entries that one client's black-holed connection attempts have left on its node.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Stale {
-    batches: Vec<Batch>,
+pub(super) struct StaleConntrack {
+    batches: Vec<EntryBatch>,
     /// The pods that the entries point to, sorted.
     pods: Vec<PodId>,
     /// Incremented whenever `pods` may have changed.
@@ -39,7 +39,7 @@ pub(super) struct Stale {
 
 /// The conntrack entries of one time range, during which attempts went to the same pods in the same proportions.
 #[derive(Clone, Debug)]
-struct Batch {
+struct EntryBatch {
     /// Start of the time range in which the attempts were made.
     from: Time,
     to: Time,
@@ -51,15 +51,15 @@ struct Batch {
     round: f64,
 }
 
-impl Stale {
+impl StaleConntrack {
     /// Records `rate` connection attempts per second from `from` to `to`. `parts` gives each black-holed pod's fraction
     /// of them, sorted by pod.
-    pub(super) fn add(&mut self, from: Time, to: Time, rate: f64, parts: &Arc<[(PodId, f64)]>) {
+    pub(super) fn record_attempts(&mut self, from: Time, to: Time, rate: f64, parts: &Arc<[(PodId, f64)]>) {
         if rate <= 0.0 || from >= to || parts.is_empty() {
             return;
         }
         // Extend a batch that has the same rate, allowing for rounding error.
-        let goes_on = |batch: &&mut Batch| {
+        let goes_on = |batch: &&mut EntryBatch| {
             batch.to == from
                 && (batch.rate - rate).abs() <= rate * 1e-9
                 && (Arc::ptr_eq(&batch.parts, parts) || batch.parts == *parts)
@@ -67,61 +67,63 @@ impl Stale {
         match self.batches.iter_mut().rev().find(goes_on) {
             Some(batch) => batch.to = to,
             None => {
-                self.push(Batch { from, to, rate, parts: Arc::clone(parts), round: round(rate) });
-                while self.batches.len() > BATCHES_MAX || self.parts() > PARTS_MAX && self.batches.len() > 1 {
-                    self.merge_nearest();
+                self.push_batch(EntryBatch { from, to, rate, parts: Arc::clone(parts), round: port_cycle_secs(rate) });
+                while self.batches.len() > BATCHES_MAX
+                    || self.pod_entry_count() > POD_ENTRIES_MAX && self.batches.len() > 1
+                {
+                    self.merge_nearest_batches();
                 }
             }
         }
     }
     /// Records one black-holed connection attempt by a client that makes `all` attempts per second.
-    pub(super) fn add_one(&mut self, pod: PodId, at: Time, all: f64) {
-        let same = |batch: &&mut Batch| batch.from <= at && at < batch.to && *batch.parts == [(pod, 1.0)];
+    pub(super) fn record_attempt(&mut self, pod: PodId, at: Time, all: f64) {
+        let same = |batch: &&mut EntryBatch| batch.from <= at && at < batch.to && *batch.parts == [(pod, 1.0)];
         match self.batches.iter_mut().find(same) {
             Some(batch) => batch.rate += 1.0,
             None => {
                 let (to, parts) = (at + Span::secs(1), Arc::new([(pod, 1.0)]));
-                self.push(Batch { from: at, to, rate: 1.0, parts, round: round(all) });
+                self.push_batch(EntryBatch { from: at, to, rate: 1.0, parts, round: port_cycle_secs(all) });
             }
         }
     }
-    fn push(&mut self, batch: Batch) {
+    fn push_batch(&mut self, batch: EntryBatch) {
         self.pods.extend(batch.parts.iter().map(|(pod, _)| *pod));
         self.pods.sort();
         self.pods.dedup();
         self.batches.push(batch);
         self.version += 1;
     }
-    fn parts(&self) -> usize {
+    fn pod_entry_count(&self) -> usize {
         self.batches.iter().map(|batch| batch.parts.len()).sum()
     }
     /// Merges the two adjacent batches with the shortest combined time range.
-    fn merge_nearest(&mut self) {
+    fn merge_nearest_batches(&mut self) {
         let lasts =
             |place: &usize| self.batches[place + 1].to.max(self.batches[*place].to).since(self.batches[*place].from);
         let Some(place) = (0..self.batches.len().saturating_sub(1)).min_by_key(lasts) else { return };
         let second = self.batches.remove(place + 1);
-        self.batches[place] = self.batches[place].with(&second);
+        self.batches[place] = self.batches[place].merged_with(&second);
     }
     /// Removes expired entries and returns when the last remaining one expires.
     pub(super) fn expire(&mut self, now: Time) -> Option<Time> {
         let before = self.batches.len();
-        self.batches.retain(|batch| batch.to + SYN_SENT > now);
+        self.batches.retain(|batch| batch.to + SYN_SENT_TIMEOUT > now);
         if self.batches.len() < before {
             self.version += 1;
             self.pods = self.batches.iter().flat_map(|batch| batch.parts.iter().map(|(pod, _)| *pod)).collect();
             self.pods.sort();
             self.pods.dedup();
         }
-        self.batches.iter().map(|batch| batch.to + SYN_SENT).max()
+        self.batches.iter().map(|batch| batch.to + SYN_SENT_TIMEOUT).max()
     }
     /// Returns the next time at which connection attempts start or stop hitting a batch's entries.
-    pub(super) fn next_turn(&self, now: Time) -> Option<Time> {
-        self.batches.iter().filter_map(|batch| batch.next_turn(now)).min()
+    pub(super) fn next_hit_change(&self, now: Time) -> Option<Time> {
+        self.batches.iter().filter_map(|batch| batch.next_hit_change(now)).min()
     }
     /// Returns the pods to which a stale entry could misroute a connection opened at `now`. May repeat pods.
-    pub(super) fn met(&self, now: Time) -> impl Iterator<Item = PodId> + '_ {
-        let met = self.batches.iter().filter(move |batch| batch.is_met(now));
+    pub(super) fn misroute_targets(&self, now: Time) -> impl Iterator<Item = PodId> + '_ {
+        let met = self.batches.iter().filter(move |batch| batch.can_be_hit(now));
         met.flat_map(|batch| batch.parts.iter().map(|(pod, _)| *pod))
     }
     /// Returns a counter that changes whenever the set of pods with stale entries may have changed.
@@ -133,20 +135,20 @@ impl Stale {
         self.batches.is_empty()
     }
     /// Whether any stale entry points to the pod.
-    pub(super) fn leads_to(&self, pod: PodId) -> bool {
+    pub(super) fn points_to(&self, pod: PodId) -> bool {
         self.pods.binary_search(&pod).is_ok()
     }
     /// Returns, per pod, the fraction of connection attempts between `from` and `to` that hit a stale entry. This is
     /// the mean number of live entries divided by the number of ports. The fractions sum to at most 1.
-    pub(super) fn shares(&self, from: Time, to: Time) -> Vec<(PodId, f64)> {
+    pub(super) fn hit_fractions(&self, from: Time, to: Time) -> Vec<(PodId, f64)> {
         let mut shares: Vec<(PodId, f64)> = Vec::new();
         for batch in &self.batches {
-            let met = batch.mean_met(from, to) / PORTS;
+            let met = batch.mean_hit_entries(from, to) / SOURCE_PORTS;
             if met > 0.0 {
                 shares.extend(batch.parts.iter().map(|(pod, part)| (*pod, met * part)));
             }
         }
-        add_up(&mut shares);
+        sum_by_pod(&mut shares);
         let all: f64 = shares.iter().map(|(_, share)| share).sum();
         if all > 1.0 {
             shares.iter_mut().for_each(|(_, share)| *share /= all);
@@ -156,7 +158,7 @@ impl Stale {
 }
 
 /// Sorts `shares` by pod and sums the values of duplicate pods.
-fn add_up(shares: &mut Vec<(PodId, f64)>) {
+fn sum_by_pod(shares: &mut Vec<(PodId, f64)>) {
     shares.sort_by_key(|(pod, _)| *pod);
     shares.dedup_by(|later, first| {
         let same = later.0 == first.0;
@@ -167,65 +169,72 @@ fn add_up(shares: &mut Vec<(PodId, f64)>) {
 
 /// Returns the seconds needed to cycle through all source ports at `all` attempts per second. If that exceeds an
 /// entry's lifetime, no entry is ever hit.
-fn round(all: f64) -> f64 {
-    (PORTS / STEP / all).min(2.0 * SYN_SENT.as_secs_f64())
+fn port_cycle_secs(all: f64) -> f64 {
+    (SOURCE_PORTS / MEAN_PORT_STEP / all).min(2.0 * SYN_SENT_TIMEOUT.as_secs_f64())
 }
 
-impl Batch {
+impl EntryBatch {
     /// Merges two batches, preserving each pod's total number of attempts.
-    fn with(&self, other: &Batch) -> Batch {
+    fn merged_with(&self, other: &EntryBatch) -> EntryBatch {
         let (from, to) = (self.from.min(other.from), self.to.max(other.to));
-        let (mine, others) = (self.attempts(), other.attempts());
-        let weighed = |batch: &Batch, by: f64| batch.parts.iter().map(move |(pod, part)| (*pod, part * by)).collect();
+        let (mine, others) = (self.total_attempts(), other.total_attempts());
+        let weighed =
+            |batch: &EntryBatch, by: f64| batch.parts.iter().map(move |(pod, part)| (*pod, part * by)).collect();
         let all = mine + others;
         let mut parts: Vec<(PodId, f64)> = weighed(self, mine / all);
         parts.extend::<Vec<_>>(weighed(other, others / all));
-        add_up(&mut parts);
+        sum_by_pod(&mut parts);
         let rate = all / to.since(from).as_secs_f64();
-        Batch { from, to, rate, parts: parts.into(), round: self.round.max(other.round) }
+        EntryBatch { from, to, rate, parts: parts.into(), round: self.round.max(other.round) }
     }
     /// Returns the total number of connection attempts in the batch.
-    fn attempts(&self) -> f64 {
+    fn total_attempts(&self) -> f64 {
         self.rate * self.to.since(self.from).as_secs_f64()
     }
     /// Returns the delays, in seconds, after which an entry is hit: one per port cycle. Empty for cycles below
-    /// `SHORT_ROUND`.
-    fn rounds(&self) -> impl Iterator<Item = f64> + '_ {
-        let told = if self.round < SHORT_ROUND { 0 } else { (SYN_SENT.as_secs_f64() / self.round) as u32 };
+    /// `MIN_PORT_CYCLE_SECS`.
+    fn hit_delays(&self) -> impl Iterator<Item = f64> + '_ {
+        let told =
+            if self.round < MIN_PORT_CYCLE_SECS { 0 } else { (SYN_SENT_TIMEOUT.as_secs_f64() / self.round) as u32 };
         (1..=told).map(|number| f64::from(number) * self.round)
     }
     /// Whether a connection attempt at `now` can hit one of the batch's entries.
-    fn is_met(&self, now: Time) -> bool {
-        if self.round < SHORT_ROUND {
-            return self.from <= now && now < self.to + SYN_SENT;
+    fn can_be_hit(&self, now: Time) -> bool {
+        if self.round < MIN_PORT_CYCLE_SECS {
+            return self.from <= now && now < self.to + SYN_SENT_TIMEOUT;
         }
         let passed = |since: Time| now.secs_f64() - since.secs_f64();
         // The timer for a transition is truncated to whole nanoseconds, so allow 1 ns of slack.
-        self.rounds().any(|by| passed(self.from) + 1e-9 >= by && passed(self.to) + 1e-9 < by)
+        self.hit_delays().any(|by| passed(self.from) + 1e-9 >= by && passed(self.to) + 1e-9 < by)
     }
-    fn next_turn(&self, now: Time) -> Option<Time> {
+    fn next_hit_change(&self, now: Time) -> Option<Time> {
         let later = |at: Time, by: f64| at + Span::nanos((by * 1e9) as u64);
-        let turns = self.rounds().flat_map(|by| [later(self.from, by), later(self.to, by)]);
+        let turns = self.hit_delays().flat_map(|by| [later(self.from, by), later(self.to, by)]);
         turns.filter(|at| *at > now).min()
     }
     /// Returns the mean hit rate between `from` and `to`, as the equivalent number of entries spread over all ports.
-    fn mean_met(&self, from: Time, to: Time) -> f64 {
-        if self.round < SHORT_ROUND {
-            return self.mean_alive(from, to);
+    fn mean_hit_entries(&self, from: Time, to: Time) -> f64 {
+        if self.round < MIN_PORT_CYCLE_SECS {
+            return self.mean_live_entries(from, to);
         }
         let (begin, end) = (from.secs_f64(), to.secs_f64());
         let met = |by: f64| (end.min(self.to.secs_f64() + by) - begin.max(self.from.secs_f64() + by)).max(0.0);
-        if end <= begin { 0.0 } else { self.rounds().map(met).sum::<f64>() * self.rate * self.round / (end - begin) }
+        if end <= begin {
+            0.0
+        } else {
+            self.hit_delays().map(met).sum::<f64>() * self.rate * self.round / (end - begin)
+        }
     }
     /// Returns the mean number of live entries between `from` and `to`.
-    fn mean_alive(&self, from: Time, to: Time) -> f64 {
+    fn mean_live_entries(&self, from: Time, to: Time) -> f64 {
         let seconds = |at: Time, zero: Time| at.secs_f64() - zero.secs_f64();
         let ramp = |at: Time, zero: Time| {
             let x = seconds(at, zero).max(0.0);
             x * x / 2.0
         };
         let alive = |at: Time| {
-            ramp(at, self.from) - ramp(at, self.to) - ramp(at, self.from + SYN_SENT) + ramp(at, self.to + SYN_SENT)
+            ramp(at, self.from) - ramp(at, self.to) - ramp(at, self.from + SYN_SENT_TIMEOUT)
+                + ramp(at, self.to + SYN_SENT_TIMEOUT)
         };
         if to <= from {
             return 0.0;
@@ -238,65 +247,68 @@ impl Batch {
 mod tests {
     use super::*;
 
-    fn parts(of: &[(PodId, f64)]) -> Arc<[(PodId, f64)]> {
+    fn pod_shares(of: &[(PodId, f64)]) -> Arc<[(PodId, f64)]> {
         of.into()
     }
 
-    fn at(secs: u64) -> Time {
+    fn at_secs(secs: u64) -> Time {
         Time::ZERO + Span::secs(secs)
     }
 
     #[test]
     fn entries_live_for_two_minutes_after_the_attempt() {
-        let mut stale = Stale::default();
-        stale.add(at(0), at(38), 10_000.0, &parts(&[(PodId(3), 1.0 / 300.0)]));
-        let share = |from, to| stale.shares(at(from), at(to)).first().map_or(0.0, |(_, share)| *share);
+        let mut stale = StaleConntrack::default();
+        stale.record_attempts(at_secs(0), at_secs(38), 10_000.0, &pod_shares(&[(PodId(3), 1.0 / 300.0)]));
+        let share = |from, to| stale.hit_fractions(at_secs(from), at_secs(to)).first().map_or(0.0, |(_, share)| *share);
         // All 1267 entries remain until the first is two minutes old.
         assert!((share(40, 70) - 1_266.67 / 14_116.0).abs() < 1e-4, "{}", share(40, 70));
         assert!((share(120, 158) - 633.3 / 14_116.0).abs() < 1e-4);
         assert!(share(158, 200) < 1e-9);
-        assert_eq!(stale.expire(at(100)), Some(at(158)));
-        assert_eq!(stale.expire(at(158)), None);
-        assert!(stale.shares(at(40), at(70)).is_empty());
+        assert_eq!(stale.expire(at_secs(100)), Some(at_secs(158)));
+        assert_eq!(stale.expire(at_secs(158)), None);
+        assert!(stale.hit_fractions(at_secs(40), at_secs(70)).is_empty());
     }
 
     #[test]
-    fn an_entry_is_met_when_the_client_has_gone_round_its_ports_and_not_before() {
-        let mut stale = Stale::default();
+    fn a_stale_entry_is_hit_only_after_the_client_cycles_through_its_source_ports() {
+        let mut stale = StaleConntrack::default();
         // A port cycle takes 3137 connections, or 31.4 s at 100 per second. A third of them leave an entry, on every
         // 4.5th port.
-        stale.add(at(0), at(10), 100.0, &parts(&[(PodId(3), 1.0 / 3.0)]));
-        let share = |from, to| stale.shares(at(from), at(to)).first().map_or(0.0, |(_, share)| *share);
+        stale.record_attempts(at_secs(0), at_secs(10), 100.0, &pod_shares(&[(PodId(3), 1.0 / 3.0)]));
+        let share = |from, to| stale.hit_fractions(at_secs(from), at_secs(to)).first().map_or(0.0, |(_, share)| *share);
         assert_eq!((share(10, 31), share(42, 62)), (0.0, 0.0));
         assert!((share(32, 41) - 1.0 / 3.0 / 4.5).abs() < 1e-3 && (share(63, 72) - share(32, 41)).abs() < 1e-9);
-        assert_eq!(stale.next_turn(at(20)).map(|at| at.secs_f64().round()), Some(31.0));
-        assert_eq!(stale.next_turn(at(35)).map(|at| at.secs_f64().round()), Some(41.0));
-        let mut seldom = Stale::default();
-        seldom.add(at(0), at(10), 20.0, &parts(&[(PodId(3), 0.5)]));
+        assert_eq!(stale.next_hit_change(at_secs(20)).map(|at| at.secs_f64().round()), Some(31.0));
+        assert_eq!(stale.next_hit_change(at_secs(35)).map(|at| at.secs_f64().round()), Some(41.0));
+        let mut seldom = StaleConntrack::default();
+        seldom.record_attempts(at_secs(0), at_secs(10), 20.0, &pod_shares(&[(PodId(3), 0.5)]));
         // One port cycle takes 157 s, longer than an entry's lifetime.
-        assert!(seldom.shares(at(10), at(130)).is_empty() && seldom.next_turn(at(10)).is_none());
+        assert!(
+            seldom.hit_fractions(at_secs(10), at_secs(130)).is_empty() && seldom.next_hit_change(at_secs(10)).is_none()
+        );
     }
 
     #[test]
-    fn a_long_and_restless_hole_keeps_its_entries_in_few_batches() {
-        let mut stale = Stale::default();
+    fn a_long_changing_black_hole_keeps_the_number_of_batches_bounded() {
+        let mut stale = StaleConntrack::default();
         for second in 0..1000 {
             let part = if second % 2 == 0 { 0.01 } else { 0.03 };
-            stale.add(at(second), at(second + 1), 100.0, &parts(&[(PodId(1), part)]));
+            stale.record_attempts(at_secs(second), at_secs(second + 1), 100.0, &pod_shares(&[(PodId(1), part)]));
         }
         assert!(stale.batches.len() <= BATCHES_MAX);
-        let into_holes = |batch: &Batch| batch.attempts() * batch.parts.iter().map(|(_, part)| part).sum::<f64>();
+        let into_holes =
+            |batch: &EntryBatch| batch.total_attempts() * batch.parts.iter().map(|(_, part)| part).sum::<f64>();
         let attempts: f64 = stale.batches.iter().map(into_holes).sum();
         assert!((attempts - 2000.0).abs() < 1e-6, "{attempts}");
     }
 
     #[test]
-    fn a_hole_turns_at_most_32_times_at_any_rate() {
+    fn a_black_hole_adds_at_most_32_intervals_at_any_request_rate() {
         for all in [20.0, 50.0, 100.0, 400.0, 500.0, 3_000.0, 1e6] {
-            let mut stale = Stale::default();
-            stale.add(at(0), at(1), all, &parts(&[(PodId(3), 1.0 / 3.0)]));
-            let (mut now, mut turns) = (at(0), 0);
-            while let Some(next) = stale.next_turn(now) {
+            let mut stale = StaleConntrack::default();
+            stale.record_attempts(at_secs(0), at_secs(1), all, &pod_shares(&[(PodId(3), 1.0 / 3.0)]));
+            let (mut now, mut turns) = (at_secs(0), 0);
+            while let Some(next) = stale.next_hit_change(now) {
                 (now, turns) = (next, turns + 1);
             }
             assert!(turns <= 32, "{turns} at {all} a second");
@@ -304,21 +316,21 @@ mod tests {
     }
 
     #[test]
-    fn a_hole_that_is_looked_at_often_stays_one_batch() {
-        let mut stale = Stale::default();
+    fn consecutive_intervals_with_the_same_rate_merge_into_one_batch() {
+        let mut stale = StaleConntrack::default();
         for millis in 0..1000 {
             let rate = 100.0 * (1.0 + 1e-15 * (millis % 7) as f64);
             let from = Time::ZERO + Span::millis(millis);
-            stale.add(from, from + Span::millis(1), rate, &parts(&[(PodId(1), 1.0 / 3.0)]));
+            stale.record_attempts(from, from + Span::millis(1), rate, &pod_shares(&[(PodId(1), 1.0 / 3.0)]));
         }
         assert_eq!(stale.batches.len(), 1);
     }
 
     #[test]
-    fn no_more_than_all_attempts_meet_an_entry() {
-        let mut stale = Stale::default();
-        stale.add(at(0), at(60), 5_000.0, &parts(&[(PodId(1), 0.2), (PodId(2), 0.2)]));
-        let all: f64 = stale.shares(at(60), at(61)).iter().map(|(_, share)| share).sum();
+    fn stale_entry_hit_fractions_sum_to_at_most_one() {
+        let mut stale = StaleConntrack::default();
+        stale.record_attempts(at_secs(0), at_secs(60), 5_000.0, &pod_shares(&[(PodId(1), 0.2), (PodId(2), 0.2)]));
+        let all: f64 = stale.hit_fractions(at_secs(60), at_secs(61)).iter().map(|(_, share)| share).sum();
         assert!((all - 1.0).abs() < 1e-12);
     }
 }

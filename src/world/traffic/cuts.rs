@@ -5,13 +5,13 @@
 //! itself.
 
 use super::backends::Backends;
-use super::balanced::ThroughTarget;
-use super::crowd::Shares;
-use super::exposure::Peril;
-use super::groups::{Group, Manner, Seat};
+use super::even_shares::Shares;
+use super::exposure::LossRisk;
+use super::groups::{ClientGroup, ClientLocation, SimulationMode};
 use super::ledger::{Latency, Ledger};
+use super::load_balancers::TargetFilter;
 use super::service_time::{ServiceTime, ServiceTimes};
-use super::settle::{Flow, Past};
+use super::settle::{PastInterval, RequestBatch};
 use crate::base::{Span, Time};
 use crate::engine::Draw;
 use crate::world::ids::{NodeId, PodId};
@@ -23,7 +23,7 @@ use crate::world::tables::targets::Target;
 
 /// What a pod's shutdown step or failure does to its connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Blow {
+pub(super) enum Interruption {
     /// The process has exited, so all connections are reset.
     Cut,
     /// The process keeps serving but tells clients to reconnect elsewhere: streams immediately, others in their next
@@ -39,7 +39,7 @@ pub(super) enum Blow {
 
 /// The stage that an in-flight request has reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Zone {
+pub(super) enum RequestStage {
     /// In transit to the pod: sent less than one network delay ago.
     Wire,
     /// Being processed by the pod.
@@ -51,7 +51,7 @@ pub(super) enum Zone {
 
 /// The outcome for in-flight requests when their pod shuts down or fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Fate {
+pub(super) enum InFlightOutcome {
     Spared,
     /// The client library transparently resends the request on a new connection.
     Repeated,
@@ -61,83 +61,97 @@ pub(super) enum Fate {
 /// Returns the outcome of `blow` for requests at stage `zone`. Closing a connection with a request in transit is the
 /// idle-close race, after which only idempotent requests are resent (Go `net/http` Transport `shouldRetryRequest`, RFC
 /// 9110 section 9.2.2).
-pub(super) fn fate(blow: Blow, zone: Zone, connections: Connections, idempotent: bool) -> Fate {
+pub(super) fn in_flight_outcome(
+    blow: Interruption,
+    zone: RequestStage,
+    connections: Connections,
+    idempotent: bool,
+) -> InFlightOutcome {
     let kept = match connections {
         Connections::New => false,
         Connections::KeptAlive { .. } | Connections::LastUsed | Connections::Stream { .. } => true,
     };
     match (blow, zone) {
-        (Blow::Vanish, Zone::Wire | Zone::Service | Zone::Backlog(_)) => Fate::Lost(Loss::BlackHole),
-        (Blow::Cut, Zone::Service | Zone::Backlog(_)) => Fate::Lost(Loss::Reset),
-        (Blow::Announce, Zone::Wire | Zone::Service | Zone::Backlog(_)) => Fate::Spared,
+        (Interruption::Vanish, RequestStage::Wire | RequestStage::Service | RequestStage::Backlog(_)) => {
+            InFlightOutcome::Lost(Loss::BlackHole)
+        }
+        (Interruption::Cut, RequestStage::Service | RequestStage::Backlog(_)) => InFlightOutcome::Lost(Loss::Reset),
+        (Interruption::Announce, RequestStage::Wire | RequestStage::Service | RequestStage::Backlog(_)) => {
+            InFlightOutcome::Spared
+        }
         // Closing a listening socket resets connections that it has not yet accepted: tcp(7), listen(2).
-        (Blow::Close | Blow::CloseTold, Zone::Backlog(_)) if !kept => Fate::Lost(Loss::Reset),
-        (Blow::Close | Blow::CloseTold, Zone::Backlog(_)) => Fate::Spared,
-        (Blow::Close | Blow::CloseTold, Zone::Service) => Fate::Spared,
-        (Blow::Cut | Blow::Close | Blow::CloseTold, Zone::Wire) if !kept => Fate::Lost(Loss::Refused),
-        (Blow::CloseTold, Zone::Wire) => Fate::Spared,
-        (Blow::Cut | Blow::Close, Zone::Wire) if idempotent => Fate::Repeated,
-        (Blow::Cut | Blow::Close, Zone::Wire) => Fate::Lost(Loss::Reset),
+        (Interruption::Close | Interruption::CloseTold, RequestStage::Backlog(_)) if !kept => {
+            InFlightOutcome::Lost(Loss::Reset)
+        }
+        (Interruption::Close | Interruption::CloseTold, RequestStage::Backlog(_)) => InFlightOutcome::Spared,
+        (Interruption::Close | Interruption::CloseTold, RequestStage::Service) => InFlightOutcome::Spared,
+        (Interruption::Cut | Interruption::Close | Interruption::CloseTold, RequestStage::Wire) if !kept => {
+            InFlightOutcome::Lost(Loss::Refused)
+        }
+        (Interruption::CloseTold, RequestStage::Wire) => InFlightOutcome::Spared,
+        (Interruption::Cut | Interruption::Close, RequestStage::Wire) if idempotent => InFlightOutcome::Repeated,
+        (Interruption::Cut | Interruption::Close, RequestStage::Wire) => InFlightOutcome::Lost(Loss::Reset),
     }
 }
 
-impl Group {
+impl ClientGroup {
     /// Applies a pod's shutdown step or failure to in-flight requests. Call this after settling up to now and before
     /// updating `backends`.
-    pub(super) fn strike(
+    pub(super) fn interrupt_pod_requests(
         &mut self,
         pod: PodId,
-        blow: Blow,
+        blow: Interruption,
         backends: &Backends,
         ledger: &mut Ledger,
         ctx: &mut Ctx<'_>,
     ) {
-        if self.manner == Manner::Streams {
-            return self.strike_streams(pod, blow, ledger, ctx);
+        if self.manner == SimulationMode::Streams {
+            return self.interrupt_streams(pod, blow, ledger, ctx);
         }
-        let at_end = self.tier.is_some() && backends.app(pod) == self.end();
-        let (time, delay) = self.times_at(pod, backends, ctx);
-        let stays = self.stays_of(pod);
-        let part = move |past: &Past| past.part_at(pod, &stays);
-        let closes = matches!(blow, Blow::Close | Blow::CloseTold);
-        let backlog = Zone::Backlog(self.waits_to_be_accepted(ctx));
-        for zone in [Zone::Wire, Zone::Service].into_iter().chain(closes.then_some(backlog)) {
+        let at_end = self.tier.is_some() && backends.workload_of(pod) == self.backend_workload();
+        let (time, delay) = self.service_times_and_delay(pod, backends, ctx);
+        let stays = self.endpoint_periods_of(pod);
+        let part = move |past: &PastInterval| past.fraction_at_pod(pod, &stays);
+        let closes = matches!(blow, Interruption::Close | Interruption::CloseTold);
+        let backlog = RequestStage::Backlog(self.accept_backlog_delay(ctx));
+        for zone in [RequestStage::Wire, RequestStage::Service].into_iter().chain(closes.then_some(backlog)) {
             let spec = &ctx.spec.groups[self.id];
             let fate = match &self.tier {
-                Some(tier) if at_end => tier.fate(blow, zone, spec.idempotent),
-                Some(_) | None => fate(blow, zone, spec.connections, spec.idempotent),
+                Some(tier) if at_end => tier.proxied_outcome(blow, zone, spec.idempotent),
+                Some(_) | None => in_flight_outcome(blow, zone, spec.connections, spec.idempotent),
             };
-            let fate = if zone == Zone::Wire && !at_end { self.made_elsewhere(fate, ctx) } else { fate };
-            self.befall(Some(pod), fate, (zone, delay), time, &part, ledger, ctx);
+            let fate =
+                if zone == RequestStage::Wire && !at_end { self.outcome_after_balancer_retry(fate, ctx) } else { fate };
+            self.apply_in_flight_outcome(Some(pod), fate, (zone, delay), time, &part, ledger, ctx);
         }
-        self.strike_calls(pod, blow, ledger, ctx);
-        if matches!(blow, Blow::Cut | Blow::Vanish) {
+        self.interrupt_calls_to_pod(pod, blow, ledger, ctx);
+        if matches!(blow, Interruption::Cut | Interruption::Vanish) {
             // The pod has no in-flight requests left, so a later failure must not count them again.
-            self.is_cut_off(pod, ctx.now);
+            self.remove_pod_from_history(pod, ctx.now);
         }
-        if !at_end && !matches!(blow, Blow::Vanish | Blow::Announce) {
-            self.clients.iter_mut().for_each(|client| client.pool.close(pod, backends));
+        if !at_end && !matches!(blow, Interruption::Vanish | Interruption::Announce) {
+            self.clients.iter_mut().for_each(|client| client.pool.close_connections_to(pod, backends));
         }
     }
 
     /// Returns how long a new connection waits in the listen backlog under CPU contention. This is half of the latency
     /// that contention adds; the other half is spent processing.
-    fn waits_to_be_accepted(&self, ctx: &Ctx<'_>) -> Span {
-        let app = &ctx.spec.apps[self.end()];
+    fn accept_backlog_delay(&self, ctx: &Ctx<'_>) -> Span {
+        let app = &ctx.spec.apps[self.backend_workload()];
         app.latency_busy.map_or(Span::ZERO, |busy| busy.median().saturating_sub(app.latency.median()) / 2)
     }
 
     /// Returns the pod's service times and the time that a request takes to reach the pod.
-    fn times_at(&self, pod: PodId, backends: &Backends, ctx: &Ctx<'_>) -> (ServiceTimes, Span) {
-        let delay = Group::delay(ctx);
+    fn service_times_and_delay(&self, pod: PodId, backends: &Backends, ctx: &Ctx<'_>) -> (ServiceTimes, Span) {
+        let delay = ClientGroup::network_delay(ctx);
         match &self.tier {
-            Some(tier) if backends.app(pod) == tier.end => {
-                (self.service_times(pod, backends, ctx).after(tier.adds(delay)), tier.reaches_after)
+            Some(tier) if backends.workload_of(pod) == tier.end => {
+                (self.service_times(pod, backends, ctx).after_waiting(tier.added_latency(delay)), tier.reaches_after)
             }
             Some(_) => {
-                let passes = self.shares.listed().iter().find(|share| share.front == Some(pod));
+                let passes = self.shares.explicit().iter().find(|share| share.front == Some(pod));
                 let behind = passes.map_or(pod, |share| share.pod);
-                (self.whole_times(behind, backends, ctx), delay)
+                (self.end_to_end_times(behind, backends, ctx), delay)
             }
             None => (self.service_times(pod, backends, ctx), delay),
         }
@@ -145,81 +159,111 @@ impl Group {
 
     /// Interrupts the in-flight requests through a load balancer target, because its node became unreachable or the
     /// load balancer closed its connections.
-    pub(super) fn strike_target(
+    pub(super) fn interrupt_target_requests(
         &mut self,
         target: Target,
-        blow: Blow,
+        blow: Interruption,
         backends: &Backends,
         ledger: &mut Ledger,
         ctx: &mut Ctx<'_>,
     ) {
-        self.strike_calls_by(target, blow, ledger, ctx);
+        self.interrupt_calls_via_target(target, blow, ledger, ctx);
         if matches!(target, Target::Node(_)) && ctx.spec.groups[self.id].place != Place::Outside {
             return;
         }
-        let through = ThroughTarget::new(target, self.app, backends, ctx.now);
+        let through = TargetFilter::new(target, self.app, backends, ctx.now);
         // Equal shares (`Shares::Even`) are never used behind a load balancer, so the explicit lists are complete.
-        let before = self.past.iter().flat_map(|past| through.among(&past.shares, past.flow.from));
-        let Some(pod) = through.among(&self.shares, ctx.now).chain(before).next().map(|share| share.pod) else {
+        let before = self.past.iter().flat_map(|past| through.matching_shares(&past.shares, past.flow.from));
+        let Some(pod) = through.matching_shares(&self.shares, ctx.now).chain(before).next().map(|share| share.pod)
+        else {
             return;
         };
-        let time = self.whole_times(pod, backends, ctx);
-        let part = |past: &Past| through.part_of(past);
+        let time = self.end_to_end_times(pod, backends, ctx);
+        let part = |past: &PastInterval| through.fraction_of(past);
         let spec = &ctx.spec.groups[self.id];
-        let of = |zone| fate(blow, zone, spec.connections, spec.idempotent);
-        for (zone, fate) in [(Zone::Wire, self.made_elsewhere(of(Zone::Wire), ctx)), (Zone::Service, of(Zone::Service))]
-        {
-            self.befall(None, fate, (zone, Group::delay(ctx)), time, &part, ledger, ctx);
+        let of = |zone| in_flight_outcome(blow, zone, spec.connections, spec.idempotent);
+        for (zone, fate) in [
+            (RequestStage::Wire, self.outcome_after_balancer_retry(of(RequestStage::Wire), ctx)),
+            (RequestStage::Service, of(RequestStage::Service)),
+        ] {
+            self.apply_in_flight_outcome(None, fate, (zone, ClientGroup::network_delay(ctx)), time, &part, ledger, ctx);
         }
         self.past.iter_mut().for_each(|past| through.remove_from(past));
     }
 
     /// Fails the in-flight requests of clients on a node that has lost its network link.
-    pub(super) fn strike_client(&mut self, node: NodeId, backends: &Backends, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
+    pub(super) fn fail_requests_from_node(
+        &mut self,
+        node: NodeId,
+        backends: &Backends,
+        ledger: &mut Ledger,
+        ctx: &mut Ctx<'_>,
+    ) {
         let on_node = self.clients.iter().filter(|client| client.seat.node() == Some(node)).count();
-        if on_node == 0 || self.manner == Manner::Streams {
+        if on_node == 0 || self.manner == SimulationMode::Streams {
             return;
         }
-        let Some(time) = self.first_pod().map(|pod| self.whole_times(pod, backends, ctx)) else { return };
-        let part = move |past: &Past| (on_node as f64 / past.clients as f64).min(1.0);
-        for zone in [Zone::Wire, Zone::Service] {
-            self.befall(None, Fate::Lost(Loss::BlackHole), (zone, Group::delay(ctx)), time, &part, ledger, ctx);
+        let Some(time) = self.first_serving_pod().map(|pod| self.end_to_end_times(pod, backends, ctx)) else { return };
+        let part = move |past: &PastInterval| (on_node as f64 / past.clients as f64).min(1.0);
+        for zone in [RequestStage::Wire, RequestStage::Service] {
+            self.apply_in_flight_outcome(
+                None,
+                InFlightOutcome::Lost(Loss::BlackHole),
+                (zone, ClientGroup::network_delay(ctx)),
+                time,
+                &part,
+                ledger,
+                ctx,
+            );
         }
-        self.silence_calls(node, ledger, ctx);
+        self.fail_calls_from_node(node, ledger, ctx);
     }
 
     /// Counts a removed client's in-flight requests as abandoned.
-    pub(super) fn abandon(&mut self, seat: Seat, backends: &Backends, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
-        let Some(time) = self.first_pod().map(|pod| self.whole_times(pod, backends, ctx)) else { return };
-        let part = |past: &Past| (1.0 / past.clients as f64).min(1.0);
-        for zone in [Zone::Wire, Zone::Service] {
-            let gone: u64 = self.thin((zone, Group::delay(ctx)), time, &part, ctx).iter().map(|flow| flow.count).sum();
+    pub(super) fn abandon_requests_of(
+        &mut self,
+        seat: ClientLocation,
+        backends: &Backends,
+        ledger: &mut Ledger,
+        ctx: &mut Ctx<'_>,
+    ) {
+        let Some(time) = self.first_serving_pod().map(|pod| self.end_to_end_times(pod, backends, ctx)) else { return };
+        let part = |past: &PastInterval| (1.0 / past.clients as f64).min(1.0);
+        for zone in [RequestStage::Wire, RequestStage::Service] {
+            let gone: u64 = self
+                .take_in_flight((zone, ClientGroup::network_delay(ctx)), time, &part, ctx)
+                .iter()
+                .map(|flow| flow.count)
+                .sum();
             ledger.ok -= gone;
             ledger.abandoned += gone;
         }
-        let gone = self.calls.abandon(seat);
+        let gone = self.calls.abandon_client(seat);
         ledger.in_flight -= gone;
         ledger.abandoned += gone;
     }
 
     /// At the end of the run, moves the requests that are still in flight from `ok` to `in_flight`.
-    pub(super) fn leave_open(&mut self, backends: &Backends, ledger: &mut Ledger, ctx: &Ctx<'_>) {
-        let listed = self.past.iter().flat_map(|past| past.shares.listed().iter().map(|share| share.pod));
-        let mut pods: Vec<PodId> = listed.chain(self.crowded_pods()).collect();
+    pub(super) fn count_in_flight_at_end(&mut self, backends: &Backends, ledger: &mut Ledger, ctx: &Ctx<'_>) {
+        let listed = self.past.iter().flat_map(|past| past.shares.explicit().iter().map(|share| share.pod));
+        let mut pods: Vec<PodId> = listed.chain(self.even_share_pods()).collect();
         pods.sort_unstable();
         pods.dedup();
         for pod in pods {
-            let time = self.whole_times(pod, backends, ctx);
-            let stays = self.stays_of(pod);
-            let part = move |past: &Past| match &past.shares {
+            let time = self.end_to_end_times(pod, backends, ctx);
+            let stays = self.endpoint_periods_of(pod);
+            let part = move |past: &PastInterval| match &past.shares {
                 Shares::Listed(shares) => {
                     shares.iter().filter(|share| share.pod == pod).map(|share| share.part).sum::<f64>()
                 }
-                Shares::Even(_) => past.part_at(pod, &stays),
+                Shares::Even(_) => past.fraction_at_pod(pod, &stays),
             };
-            for zone in [Zone::Wire, Zone::Service] {
-                let open: u64 =
-                    self.thin((zone, Group::delay(ctx)), time, &part, ctx).iter().map(|flow| flow.count).sum();
+            for zone in [RequestStage::Wire, RequestStage::Service] {
+                let open: u64 = self
+                    .take_in_flight((zone, ClientGroup::network_delay(ctx)), time, &part, ctx)
+                    .iter()
+                    .map(|flow| flow.count)
+                    .sum();
                 ledger.ok -= open;
                 ledger.in_flight += open;
             }
@@ -228,16 +272,17 @@ impl Group {
     }
 
     /// Records the longest outage and the total time at risk at the end of the run.
-    pub(super) fn close_books(&mut self, ledger: &mut Ledger, ctx: &Ctx<'_>) {
-        self.set_outage(ledger, ctx.now);
-        ledger.exposed = self.exposure.length(ctx.now);
+    pub(super) fn finalize_ledger(&mut self, ledger: &mut Ledger, ctx: &Ctx<'_>) {
+        self.update_outage(ledger, ctx.now);
+        ledger.exposed = self.exposure.total(ctx.now);
     }
 
     /// Computes the ledger's latency percentiles from the service time distribution.
-    pub(super) fn sum_latencies(&self, ledger: &mut Ledger, ctx: &Ctx<'_>) {
-        let time = ServiceTime::new(ctx.spec.apps[self.end()].latency, true, ctx.spec.groups[self.id].timeout);
-        let time = time.delayed(self.head(ctx));
-        if self.manner != Manner::Streams && ledger.ok > 0 {
+    pub(super) fn compute_latency_percentiles(&self, ledger: &mut Ledger, ctx: &Ctx<'_>) {
+        let time =
+            ServiceTime::new(ctx.spec.apps[self.backend_workload()].latency, true, ctx.spec.groups[self.id].timeout);
+        let time = time.delayed(self.front_tier_latency(ctx));
+        if self.manner != SimulationMode::Streams && ledger.ok > 0 {
             let max = time.quantile(1.0 - 1.0 / ledger.ok as f64);
             ledger.latency = Latency { p50: time.quantile(0.5), p99: time.quantile(0.99), max };
         }
@@ -246,56 +291,68 @@ impl Group {
     /// Applies `fate` to the in-flight requests at stage `zone`. `part` gives the affected fraction of each past
     /// interval.
     #[allow(clippy::too_many_arguments)]
-    fn befall(
+    fn apply_in_flight_outcome(
         &mut self,
         pod: Option<PodId>,
-        fate: Fate,
-        (zone, delay): (Zone, Span),
+        fate: InFlightOutcome,
+        (zone, delay): (RequestStage, Span),
         time: ServiceTimes,
-        part: &dyn Fn(&Past) -> f64,
+        part: &dyn Fn(&PastInterval) -> f64,
         ledger: &mut Ledger,
         ctx: &mut Ctx<'_>,
     ) {
-        if fate == Fate::Spared {
+        if fate == InFlightOutcome::Spared {
             return;
         }
-        let flows = self.thin((zone, delay), time, part, ctx);
+        let flows = self.take_in_flight((zone, delay), time, part, ctx);
         let began = flows.iter().map(|flow| flow.from).min();
         let busy = flows.iter().any(|flow| flow.busy);
         for flow in flows {
             ledger.ok -= flow.count;
             match fate {
-                Fate::Spared => ledger.ok += flow.count,
-                Fate::Repeated => {
+                InFlightOutcome::Spared => ledger.ok += flow.count,
+                InFlightOutcome::Repeated => {
                     ledger.in_flight += flow.count;
-                    self.retries.push(Flow { from: ctx.now, to: ctx.now, repeat: true, ..flow });
+                    self.retries.push(RequestBatch { from: ctx.now, to: ctx.now, repeat: true, ..flow });
                 }
-                Fate::Lost(loss) => {
+                InFlightOutcome::Lost(loss) => {
                     let since = match zone {
-                        Zone::Wire => delay,
-                        Zone::Backlog(waits) => delay + waits,
-                        Zone::Service => time.when(flow.busy).longest() + delay,
+                        RequestStage::Wire => delay,
+                        RequestStage::Backlog(waits) => delay + waits,
+                        RequestStage::Service => time.for_contention(flow.busy).max_in_flight() + delay,
                     };
                     let from = flow.from.max(ctx.now - since);
-                    self.fail((pod, loss), Flow { from, ..flow }.as_noticed(ctx.now), ledger, ctx);
+                    self.retry_or_lose(
+                        (pod, loss),
+                        RequestBatch { from, ..flow }.with_retries_at(ctx.now),
+                        ledger,
+                        ctx,
+                    );
                 }
             }
         }
-        if let (Fate::Lost(loss), Some(began)) = (fate, began) {
-            self.expose((pod, loss), began, (zone, delay), time.when(busy), ctx);
+        if let (InFlightOutcome::Lost(loss), Some(began)) = (fate, began) {
+            self.record_time_at_risk((pod, loss), began, (zone, delay), time.for_contention(busy), ctx);
         }
     }
 
     /// Retroactively records time at risk for the period in which the interrupted requests could have been sent.
-    fn expose(&mut self, peril: Peril, began: Time, (zone, delay): (Zone, Span), time: ServiceTime, ctx: &mut Ctx<'_>) {
+    fn record_time_at_risk(
+        &mut self,
+        peril: LossRisk,
+        began: Time,
+        (zone, delay): (RequestStage, Span),
+        time: ServiceTime,
+        ctx: &mut Ctx<'_>,
+    ) {
         let reach = match zone {
-            Zone::Wire => delay,
-            Zone::Backlog(waits) => delay + waits,
-            Zone::Service => delay + time.typical(),
+            RequestStage::Wire => delay,
+            RequestStage::Backlog(waits) => delay + waits,
+            RequestStage::Service => delay + time.median(),
         };
         let from = began.max(ctx.now - reach);
         if from < ctx.now {
-            self.exposure.add(from, ctx.now);
+            self.exposure.add_period(from, ctx.now);
             let (pod, loss) = peril;
             ctx.note(Fact::Exposed { group: self.id, pod, loss, lasting: ctx.now.since(from) });
         }
@@ -303,18 +360,19 @@ impl Group {
 
     /// Removes and returns the requests of recent intervals that are now at stage `zone`. `part` gives the affected
     /// fraction of each interval.
-    fn thin(
+    fn take_in_flight(
         &mut self,
-        (zone, delay): (Zone, Span),
+        (zone, delay): (RequestStage, Span),
         time: ServiceTimes,
-        part: &dyn Fn(&Past) -> f64,
+        part: &dyn Fn(&PastInterval) -> f64,
         ctx: &Ctx<'_>,
-    ) -> Vec<Flow> {
+    ) -> Vec<RequestBatch> {
         let mut draw: Draw = ctx.draw(Purpose::InFlight, self.name, self.cuts);
         self.cuts += 1;
         let mut taken = Vec::new();
         for past in self.past.iter_mut().rev() {
-            let share = part(past) * share_in(zone, past.flow, ctx.now, delay, time.when(past.flow.busy));
+            let share =
+                part(past) * fraction_at_stage(zone, past.flow, ctx.now, delay, time.for_contention(past.flow.busy));
             if share <= 0.0 {
                 continue;
             }
@@ -324,17 +382,17 @@ impl Group {
             let mean = past.flow.mean * of_left;
             past.flow.count -= count;
             past.flow.mean -= mean;
-            taken.push(Flow { count, mean, ..past.flow });
+            taken.push(RequestBatch { count, mean, ..past.flow });
         }
         taken
     }
 
-    fn strike_streams(&mut self, pod: PodId, blow: Blow, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
-        let streams = self.streams(pod);
+    fn interrupt_streams(&mut self, pod: PodId, blow: Interruption, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
+        let streams = self.streams_to(pod);
         let lost = match blow {
-            Blow::Close => return,
-            Blow::Cut | Blow::Vanish => streams,
-            Blow::Announce | Blow::CloseTold => 0,
+            Interruption::Close => return,
+            Interruption::Cut | Interruption::Vanish => streams,
+            Interruption::Announce | Interruption::CloseTold => 0,
         };
         for client in &mut self.clients {
             client.pool.open.retain(|open| open.path.pod != pod);
@@ -353,7 +411,7 @@ impl Group {
         ledger.in_flight -= streams;
         ledger.ok += streams - lost;
         if lost > 0 {
-            let flow = Flow {
+            let flow = RequestBatch {
                 from: ctx.now,
                 to: ctx.now,
                 count: lost,
@@ -362,33 +420,33 @@ impl Group {
                 repeat: false,
                 busy: false,
             };
-            self.fail((pod, Loss::StreamDropped), flow, ledger, ctx);
-            let lasting = Group::delay(ctx).max(Span::nanos(1));
-            self.exposure.add(ctx.now - lasting, ctx.now);
+            self.retry_or_lose((pod, Loss::StreamDropped), flow, ledger, ctx);
+            let lasting = ClientGroup::network_delay(ctx).max(Span::nanos(1));
+            self.exposure.add_period(ctx.now - lasting, ctx.now);
             ctx.note(Fact::Exposed { group: self.id, pod, loss: Loss::StreamDropped, lasting });
         }
     }
 }
 
-impl Flow {
+impl RequestBatch {
     /// Moves requests that have retries left to `now`, the time at which their clients notice the failure.
-    fn as_noticed(self, now: Time) -> Flow {
-        if self.tries > 0 { Flow { from: now, to: now, ..self } } else { self }
+    fn with_retries_at(self, now: Time) -> RequestBatch {
+        if self.tries > 0 { RequestBatch { from: now, to: now, ..self } } else { self }
     }
 }
 
 /// Returns the fraction of the flow's requests that are at stage `zone` at `now`.
-fn share_in(zone: Zone, flow: Flow, now: Time, delay: Span, time: ServiceTime) -> f64 {
+fn fraction_at_stage(zone: RequestStage, flow: RequestBatch, now: Time, delay: Span, time: ServiceTime) -> f64 {
     let young = now.since(flow.to);
     let old = now.since(flow.from).max(young + Span::nanos(1));
     let length = (old - young).as_secs_f64();
     match zone {
-        Zone::Wire => (old.min(delay) - young.min(delay)).as_secs_f64() / length,
-        Zone::Service => time.under_way(young - delay, old - delay) / length,
-        Zone::Backlog(waits) if flow.busy => {
+        RequestStage::Wire => (old.min(delay) - young.min(delay)).as_secs_f64() / length,
+        RequestStage::Service => time.in_flight_integral(young - delay, old - delay) / length,
+        RequestStage::Backlog(waits) if flow.busy => {
             let arrived = |age: Span| (age.max(delay) - delay).min(waits);
             (arrived(old) - arrived(young)).as_secs_f64() / length
         }
-        Zone::Backlog(_) => 0.0,
+        RequestStage::Backlog(_) => 0.0,
     }
 }

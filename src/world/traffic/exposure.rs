@@ -5,27 +5,27 @@ use crate::world::ids::{GroupId, PodId};
 use crate::world::messages::fact::{Fact, Loss};
 
 /// A way in which a request can be lost: the pod responsible, if any, and the cause.
-pub(super) type Peril = (Option<PodId>, Loss);
+pub(super) type LossRisk = (Option<PodId>, Loss);
 
 /// Returns a single-word sort key consistent with the tuple's `Ord`. Sorting dominates the cost of a large black hole.
-pub(super) fn order((pod, loss): &Peril) -> u64 {
+pub(super) fn risk_sort_key((pod, loss): &LossRisk) -> u64 {
     pod.map_or(0, |pod| u64::from(pod.0) + 1) << 8 | *loss as u64
 }
 
 /// Tracks the time during which a client group was at risk of dropping requests.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Exposure {
+pub(super) struct TimeAtRisk {
     /// The current loss risks, sorted. `since` is when this list last became non-empty.
-    now: Vec<Peril>,
+    now: Vec<LossRisk>,
     since: Time,
     /// Past periods at risk, sorted and disjoint.
     past: Vec<(Time, Time)>,
 }
 
-impl Exposure {
+impl TimeAtRisk {
     /// Replaces the current loss risks from `at` on, and emits a trace event for each risk that began or ended.
-    pub(super) fn set(&mut self, group: GroupId, mut perils: Vec<Peril>, at: Time, facts: &mut Vec<Fact>) {
-        perils.sort_unstable_by_key(order);
+    pub(super) fn set_risks(&mut self, group: GroupId, mut perils: Vec<LossRisk>, at: Time, facts: &mut Vec<Fact>) {
+        perils.sort_unstable_by_key(risk_sort_key);
         perils.dedup();
         if perils == self.now {
             return;
@@ -39,13 +39,13 @@ impl Exposure {
         if self.now.is_empty() {
             self.since = at;
         } else if perils.is_empty() {
-            self.add(self.since, at);
+            self.add_period(self.since, at);
         }
         self.now = perils;
     }
 
     /// Records that requests sent between `from` and `to` were at risk, merging overlapping periods.
-    pub(super) fn add(&mut self, mut from: Time, mut to: Time) {
+    pub(super) fn add_period(&mut self, mut from: Time, mut to: Time) {
         if from >= to {
             return;
         }
@@ -59,13 +59,13 @@ impl Exposure {
     }
 
     /// Returns the total time at risk, including a period that is still open at `at`.
-    pub(super) fn length(&self, at: Time) -> Span {
+    pub(super) fn total(&self, at: Time) -> Span {
         let past = |from: Time, to: Time| to.since(from);
         if self.now.is_empty() {
             return self.past.iter().map(|(from, to)| past(*from, *to)).sum();
         }
         let mut with_now = self.clone();
-        with_now.add(self.since, at);
+        with_now.add_period(self.since, at);
         with_now.past.iter().map(|(from, to)| past(*from, *to)).sum()
     }
 }
@@ -74,39 +74,39 @@ impl Exposure {
 mod tests {
     use super::*;
 
-    fn at(secs: u64) -> Time {
+    fn at_secs(secs: u64) -> Time {
         Time::ZERO + Span::secs(secs)
     }
 
     #[test]
-    fn the_order_of_perils_is_that_in_which_they_compare() {
+    fn the_risk_sort_key_is_consistent_with_ord() {
         let pods = [None, Some(PodId(0)), Some(PodId(1)), Some(PodId(u32::MAX))];
-        let all: Vec<Peril> = pods.into_iter().flat_map(|pod| Loss::ALL.map(|loss| (pod, loss))).collect();
+        let all: Vec<LossRisk> = pods.into_iter().flat_map(|pod| Loss::ALL.map(|loss| (pod, loss))).collect();
         for (one, other) in all.iter().flat_map(|one| all.iter().map(move |other| (one, other))) {
-            assert_eq!(order(one).cmp(&order(other)), one.cmp(other), "{one:?} {other:?}");
+            assert_eq!(risk_sort_key(one).cmp(&risk_sort_key(other)), one.cmp(other), "{one:?} {other:?}");
         }
     }
 
     #[test]
-    fn overlapping_exposure_counts_once() {
-        let mut exposure = Exposure::default();
+    fn overlapping_periods_at_risk_count_once() {
+        let mut exposure = TimeAtRisk::default();
         for (from, to) in [(10, 12), (20, 25), (11, 14), (30, 31), (13, 21), (40, 40)] {
-            exposure.add(at(from), at(to));
+            exposure.add_period(at_secs(from), at_secs(to));
         }
-        assert_eq!(exposure.length(at(99)), Span::secs(16));
+        assert_eq!(exposure.total(at_secs(99)), Span::secs(16));
     }
 
     #[test]
-    fn exposure_lasts_from_the_first_peril_to_the_end_of_the_last() {
-        let mut exposure = Exposure::default();
+    fn time_at_risk_lasts_from_the_first_risk_to_the_end_of_the_last() {
+        let mut exposure = TimeAtRisk::default();
         let mut facts = Vec::new();
         let (refused, hole) = ((Some(PodId(1)), Loss::Refused), (Some(PodId(1)), Loss::BlackHole));
-        exposure.set(GroupId(0), vec![refused], at(5), &mut facts);
-        exposure.set(GroupId(0), vec![hole], at(7), &mut facts);
-        assert_eq!(exposure.length(at(9)), Span::secs(4));
-        exposure.add(at(4), at(5));
-        exposure.set(GroupId(0), vec![], at(10), &mut facts);
-        assert_eq!(exposure.length(at(99)), Span::secs(6));
+        exposure.set_risks(GroupId(0), vec![refused], at_secs(5), &mut facts);
+        exposure.set_risks(GroupId(0), vec![hole], at_secs(7), &mut facts);
+        assert_eq!(exposure.total(at_secs(9)), Span::secs(4));
+        exposure.add_period(at_secs(4), at_secs(5));
+        exposure.set_risks(GroupId(0), vec![], at_secs(10), &mut facts);
+        assert_eq!(exposure.total(at_secs(99)), Span::secs(6));
         assert_eq!(facts.len(), 4);
     }
 }

@@ -2,41 +2,41 @@
 
 use std::sync::Arc;
 
-use super::groups::Share;
-use super::target_classes::{ClassId, Via};
+use super::groups::RequestShare;
+use super::target_classes::{ClassId, EntryTarget};
 use crate::world::ids::{NodeId, PodId};
 
 /// The fraction of one client's requests that goes to a pod, optionally through a load balancer target. Packed into one
 /// integer that sorts by target, then pod, then fraction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Flow(u128);
+pub(super) struct PackedShare(u128);
 
-/// The bit of a packed `Via` that marks a class of targets. No run has this many nodes.
-const CLASS: u32 = 1 << 31;
+/// The bit of a packed `EntryTarget` that marks a class of targets. No run has this many nodes.
+const CLASS_BIT: u32 = 1 << 31;
 
-impl Flow {
-    pub(super) fn new(via: Via, pod: PodId, share: f64) -> Flow {
+impl PackedShare {
+    pub(super) fn new(via: EntryTarget, pod: PodId, share: f64) -> PackedShare {
         let target = match via {
-            Via::Direct => 0,
-            Via::Node(node) => node.0 + 1,
-            Via::Class(class) => CLASS | class.0,
+            EntryTarget::Direct => 0,
+            EntryTarget::Node(node) => node.0 + 1,
+            EntryTarget::Class(class) => CLASS_BIT | class.0,
         };
-        Flow(u128::from(target) << 96 | u128::from(pod.0) << 64 | u128::from(share.to_bits()))
+        PackedShare(u128::from(target) << 96 | u128::from(pod.0) << 64 | u128::from(share.to_bits()))
     }
 
     /// Returns the packed load balancer target and pod, without the fraction.
-    fn way(self) -> u64 {
+    fn route_key(self) -> u64 {
         (self.0 >> 64) as u64
     }
 
     /// Returns the combined share of `count` clients that have this flow.
-    fn times(self, count: u32) -> Share {
+    fn combined_share(self, count: u32) -> RequestShare {
         let via = match (self.0 >> 96) as u32 {
-            0 => Via::Direct,
-            node @ ..CLASS => Via::Node(NodeId(node - 1)),
-            class => Via::Class(ClassId(class - CLASS)),
+            0 => EntryTarget::Direct,
+            node @ ..CLASS_BIT => EntryTarget::Node(NodeId(node - 1)),
+            class => EntryTarget::Class(ClassId(class - CLASS_BIT)),
         };
-        Share {
+        RequestShare {
             via,
             front: None,
             pod: PodId((self.0 >> 64) as u32),
@@ -47,61 +47,62 @@ impl Flow {
 
 /// The per-pod request shares of all clients in a group, sorted, each with its number of occurrences.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Flows {
-    counted: Vec<(Flow, u32)>,
+pub(super) struct ShareMultiset {
+    counted: Vec<(PackedShare, u32)>,
     /// Cached result of `shares()`. Cleared when the flows change.
-    shares: Option<Arc<[Share]>>,
+    shares: Option<Arc<[RequestShare]>>,
 }
 
-impl Flows {
+impl ShareMultiset {
     /// Replaces one client's flows; both slices must be sorted. Adding or removing an endpoint changes all of a
     /// client's shares, so the list is rebuilt in one pass.
-    pub(super) fn replace(&mut self, mut old: &[Flow], mut new: &[Flow]) {
+    pub(super) fn replace(&mut self, mut old: &[PackedShare], mut new: &[PackedShare]) {
         if old == new {
             return;
         }
         self.shares = None;
-        let counted = |same: &[Flow]| (same[0], same.len() as u32);
+        let counted = |same: &[PackedShare]| (same[0], same.len() as u32);
         let is_alone = self.counted.len() == old.len() && self.counted.iter().all(|(_, count)| *count == 1);
         if is_alone {
             self.counted.clear();
-            return self.counted.extend(new.chunk_by(Flow::eq).map(counted));
+            return self.counted.extend(new.chunk_by(PackedShare::eq).map(counted));
         }
         let mut all = Vec::with_capacity(self.counted.len() + new.len());
         for &(flow, count) in &self.counted {
             while let Some(&first) = new.first().filter(|first| **first < flow) {
-                all.push((first, take(&mut new, first)));
+                all.push((first, take_leading(&mut new, first)));
             }
-            let count = count + take(&mut new, flow) - take(&mut old, flow);
+            let count = count + take_leading(&mut new, flow) - take_leading(&mut old, flow);
             if count > 0 {
                 all.push((flow, count));
             }
         }
-        all.extend(new.chunk_by(Flow::eq).map(counted));
+        all.extend(new.chunk_by(PackedShare::eq).map(counted));
         self.counted = all;
     }
 
     /// Returns the distribution of answered requests by load balancer target and pod. The fractions sum to 1.
-    pub(super) fn shares(&mut self) -> Arc<[Share]> {
-        self.shares.get_or_insert_with(|| shares(&self.counted)).clone()
+    pub(super) fn shares(&mut self) -> Arc<[RequestShare]> {
+        self.shares.get_or_insert_with(|| normalized_shares(&self.counted)).clone()
     }
 }
 
-fn shares(counted: &[(Flow, u32)]) -> Arc<[Share]> {
-    let ways = || counted.chunk_by(|(one, _), (other, _)| one.way() == other.way());
-    let part = |way: &[(Flow, u32)]| way.iter().map(|(flow, count)| flow.times(*count).part).sum::<f64>();
+fn normalized_shares(counted: &[(PackedShare, u32)]) -> Arc<[RequestShare]> {
+    let ways = || counted.chunk_by(|(one, _), (other, _)| one.route_key() == other.route_key());
+    let part =
+        |way: &[(PackedShare, u32)]| way.iter().map(|(flow, count)| flow.combined_share(*count).part).sum::<f64>();
     let (count, all) = ways().fold((0, 0.0), |(count, all), way| (count + 1, all + part(way)));
     let mut ways = ways();
     // An iterator of known length lets `collect` write directly into the `Arc`.
     let next = |_: usize| {
         let way = ways.next().unwrap_or(counted);
-        Share { part: part(way) / all, ..way[0].0.times(1) }
+        RequestShare { part: part(way) / all, ..way[0].0.combined_share(1) }
     };
     (0..count).map(next).collect()
 }
 
 /// Removes all leading copies of `flow` from `flows` and returns their number.
-fn take(flows: &mut &[Flow], flow: Flow) -> u32 {
+fn take_leading(flows: &mut &[PackedShare], flow: PackedShare) -> u32 {
     let count = flows.iter().take_while(|other| **other == flow).count();
     *flows = &flows[count..];
     count as u32
@@ -112,15 +113,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn shares_are_those_of_the_clients_that_are_there_now() {
-        let flow = |pod, share| Flow::new(Via::Direct, PodId(pod), share);
+    fn shares_reflect_only_the_current_clients() {
+        let flow = |pod, share| PackedShare::new(EntryTarget::Direct, PodId(pod), share);
         let (even, moved) = ([flow(1, 0.5), flow(2, 0.5)], [flow(0, 0.25), flow(0, 0.25), flow(2, 0.5)]);
-        let mut flows = Flows::default();
+        let mut flows = ShareMultiset::default();
         flows.replace(&[], &even);
         flows.replace(&[], &even);
         flows.replace(&even, &moved);
-        let parts =
-            |flows: &mut Flows| flows.shares().iter().map(|share| (share.pod.0, share.part)).collect::<Vec<_>>();
+        let parts = |flows: &mut ShareMultiset| {
+            flows.shares().iter().map(|share| (share.pod.0, share.part)).collect::<Vec<_>>()
+        };
         assert_eq!(parts(&mut flows), [(0, 0.25), (1, 0.25), (2, 0.5)]);
         flows.replace(&even, &[]);
         assert_eq!(parts(&mut flows), [(0, 0.5), (2, 0.5)]);

@@ -4,12 +4,12 @@
 //! kube-proxy rules. The whole path is chosen when the request is sent, and the front pod adds its median latency. With
 //! Poisson arrivals, both selections mark a Poisson process, so per-interval counts are exact.
 
-use super::backends::{Answer, Backends};
-use super::cuts::{Blow, Fate, Zone};
-use super::exposure::Peril;
-use super::groups::{Client, Share};
-use super::picks::{Path, Picks};
-use super::view::{View, Views};
+use super::backends::{Backends, ConnectResponse};
+use super::cuts::{InFlightOutcome, Interruption, RequestStage};
+use super::exposure::LossRisk;
+use super::groups::{Client, RequestShare};
+use super::picks::{ConnectOutcomes, ConnectionPath};
+use super::view::{EndpointView, EndpointViews};
 use crate::base::Span;
 use crate::world::ids::{AppId, PodId};
 use crate::world::messages::effects::Ctx;
@@ -18,39 +18,39 @@ use crate::world::spec::RouterSpec;
 
 /// The front tier (an ingress controller or frontend) that a client group's requests pass through.
 #[derive(Clone, Debug)]
-pub(super) struct Tier {
+pub(super) struct FrontTier {
     /// The backend workload that finally answers the requests.
     pub(super) end: AppId,
     /// Time from sending a request until it reaches the backend pod: two network hops plus the front pod's latency.
     pub(super) reaches_after: Span,
     /// The backend outcome probabilities of each front pod, sorted by pod.
-    fronts: Vec<(PodId, Picks)>,
+    fronts: Vec<(PodId, ConnectOutcomes)>,
     /// The front pods' routing configuration. With `None`, they use their nodes' kube-proxy rules.
     router: Option<RouterSpec>,
     /// The clients' request timeout.
     timeout: Span,
 }
 
-impl Tier {
-    pub(super) fn new(front: AppId, end: AppId, timeout: Span, ctx: &Ctx<'_>) -> Tier {
+impl FrontTier {
+    pub(super) fn new(front: AppId, end: AppId, timeout: Span, ctx: &Ctx<'_>) -> FrontTier {
         let app = &ctx.spec.apps[front];
         let delay = ctx.spec.timings.network.median();
         let (reaches_after, router) = (delay * 2 + app.latency.median(), app.router);
-        Tier { end, reaches_after, fronts: Vec::new(), router, timeout }
+        FrontTier { end, reaches_after, fronts: Vec::new(), router, timeout }
     }
 
     /// Returns the latency that the front tier adds, compared with one direct network `delay`.
-    pub(super) fn adds(&self, delay: Span) -> Span {
+    pub(super) fn added_latency(&self, delay: Span) -> Span {
         self.reaches_after - delay
     }
 
     /// Recomputes the backend outcome probabilities of every front pod that the clients can reach.
-    pub(super) fn look(
+    pub(super) fn refresh(
         &mut self,
         clients: &[Client],
         of: crate::world::ids::GroupId,
         backends: &Backends,
-        views: &mut Views,
+        views: &mut EndpointViews,
         ctx: &Ctx<'_>,
     ) {
         let named = clients.iter().flat_map(|client| client.picks.good.iter().map(|(path, _)| path.pod));
@@ -58,52 +58,53 @@ impl Tier {
         let mut fronts: Vec<PodId> = named.chain(held).collect();
         fronts.sort_unstable();
         fronts.dedup();
-        self.fronts = fronts.into_iter().map(|front| (front, self.picks(front, of, backends, views, ctx))).collect();
+        self.fronts =
+            fronts.into_iter().map(|front| (front, self.compute_outcomes(front, of, backends, views, ctx))).collect();
     }
 
-    fn picks(
+    fn compute_outcomes(
         &self,
         front: PodId,
         of: crate::world::ids::GroupId,
         backends: &Backends,
-        views: &mut Views,
+        views: &mut EndpointViews,
         ctx: &Ctx<'_>,
-    ) -> Picks {
-        let nowhere = |loss| Picks::failing((Some(front), loss));
+    ) -> ConnectOutcomes {
+        let nowhere = |loss| ConnectOutcomes::always_failing((Some(front), loss));
         let Some(node) = backends.pods[front].node() else { return nowhere(Loss::BlackHole) };
         match &self.router {
             None => {
-                views.want(node, self.end, of, ctx);
-                Picks::from_node(node, self.end, views, backends)
+                views.track_rules(node, self.end, of, ctx);
+                ConnectOutcomes::from_node(node, self.end, views, backends)
             }
             Some(router) => {
-                views.want_routes(front, self.end, of, ctx);
+                views.track_routes(front, self.end, of, ctx);
                 match views.routes(front, self.end).filter(|view| view.is_synced()) {
                     // The router is listening but has no backends yet, so it returns 503.
                     None => nowhere(Loss::NoEndpoint),
-                    Some(view) => routed(front, view, router, self.timeout, backends),
+                    Some(view) => router_outcomes(front, view, router, self.timeout, backends),
                 }
             }
         }
     }
 
     /// Returns the backend outcome probabilities of a front pod.
-    pub(super) fn of(&self, front: PodId) -> Option<&Picks> {
+    pub(super) fn outcomes_of(&self, front: PodId) -> Option<&ConnectOutcomes> {
         let place = self.fronts.binary_search_by_key(&front, |(pod, _)| *pod).ok()?;
         Some(&self.fronts[place].1)
     }
 
     /// Whether any front pod routes to this backend pod.
-    pub(super) fn names(&self, pod: PodId) -> bool {
-        self.fronts.iter().any(|(_, picks)| picks.names(pod))
+    pub(super) fn routes_to(&self, pod: PodId) -> bool {
+        self.fronts.iter().any(|(_, picks)| picks.can_route_to(pod))
     }
 
     /// Extends shares that end at front pods to the backend pods. Also returns the fractions lost between the two.
-    pub(super) fn carry_on(&self, shares: &[Share]) -> (Vec<Share>, Vec<(Peril, f64)>) {
+    pub(super) fn extend_to_backends(&self, shares: &[RequestShare]) -> (Vec<RequestShare>, Vec<(LossRisk, f64)>) {
         let (mut onward, mut lost) = (Vec::new(), Vec::new());
         for share in shares {
-            let Some(picks) = self.of(share.pod) else { continue };
-            onward.extend(picks.good.iter().map(|(path, part)| Share {
+            let Some(picks) = self.outcomes_of(share.pod) else { continue };
+            onward.extend(picks.good.iter().map(|(path, part)| RequestShare {
                 via: share.via,
                 front: Some(share.pod),
                 pod: path.pod,
@@ -117,23 +118,41 @@ impl Tier {
     /// Returns the outcome for proxied requests when a backend pod shuts down or fails. A router with retries enabled
     /// tries another backend, but retries non-idempotent requests only if they were not yet sent. Source: nginx
     /// `proxy_next_upstream error timeout`.
-    pub(super) fn fate(&self, blow: Blow, zone: Zone, idempotent: bool) -> Fate {
+    pub(super) fn proxied_outcome(&self, blow: Interruption, zone: RequestStage, idempotent: bool) -> InFlightOutcome {
         let tries = self.router.as_ref().is_some_and(|router| router.next_tries > 0);
         let keeps = self.router.as_ref().is_some_and(|router| router.keeps);
         match (blow, zone) {
-            (Blow::Vanish, Zone::Wire | Zone::Service | Zone::Backlog(_)) => Fate::Lost(Loss::BlackHole),
-            (Blow::Announce, Zone::Wire | Zone::Service | Zone::Backlog(_)) => Fate::Spared,
-            (Blow::Close | Blow::CloseTold, Zone::Backlog(_)) if keeps => Fate::Spared,
-            (Blow::Cut | Blow::Close | Blow::CloseTold, Zone::Backlog(_)) if tries && idempotent => Fate::Repeated,
-            (Blow::Cut | Blow::Close | Blow::CloseTold, Zone::Backlog(_)) => Fate::Lost(Loss::Reset),
-            (Blow::Close | Blow::CloseTold, Zone::Service) => Fate::Spared,
-            (Blow::Cut, Zone::Service) if tries && idempotent => Fate::Repeated,
-            (Blow::Cut, Zone::Service) => Fate::Lost(Loss::Reset),
-            (Blow::Cut | Blow::Close | Blow::CloseTold, Zone::Wire) if keeps && !(tries && idempotent) => {
-                Fate::Lost(Loss::Reset)
+            (Interruption::Vanish, RequestStage::Wire | RequestStage::Service | RequestStage::Backlog(_)) => {
+                InFlightOutcome::Lost(Loss::BlackHole)
             }
-            (Blow::Cut | Blow::Close | Blow::CloseTold, Zone::Wire) if tries => Fate::Repeated,
-            (Blow::Cut | Blow::Close | Blow::CloseTold, Zone::Wire) => Fate::Lost(Loss::Refused),
+            (Interruption::Announce, RequestStage::Wire | RequestStage::Service | RequestStage::Backlog(_)) => {
+                InFlightOutcome::Spared
+            }
+            (Interruption::Close | Interruption::CloseTold, RequestStage::Backlog(_)) if keeps => {
+                InFlightOutcome::Spared
+            }
+            (Interruption::Cut | Interruption::Close | Interruption::CloseTold, RequestStage::Backlog(_))
+                if tries && idempotent =>
+            {
+                InFlightOutcome::Repeated
+            }
+            (Interruption::Cut | Interruption::Close | Interruption::CloseTold, RequestStage::Backlog(_)) => {
+                InFlightOutcome::Lost(Loss::Reset)
+            }
+            (Interruption::Close | Interruption::CloseTold, RequestStage::Service) => InFlightOutcome::Spared,
+            (Interruption::Cut, RequestStage::Service) if tries && idempotent => InFlightOutcome::Repeated,
+            (Interruption::Cut, RequestStage::Service) => InFlightOutcome::Lost(Loss::Reset),
+            (Interruption::Cut | Interruption::Close | Interruption::CloseTold, RequestStage::Wire)
+                if keeps && !(tries && idempotent) =>
+            {
+                InFlightOutcome::Lost(Loss::Reset)
+            }
+            (Interruption::Cut | Interruption::Close | Interruption::CloseTold, RequestStage::Wire) if tries => {
+                InFlightOutcome::Repeated
+            }
+            (Interruption::Cut | Interruption::Close | Interruption::CloseTold, RequestStage::Wire) => {
+                InFlightOutcome::Lost(Loss::Refused)
+            }
         }
     }
 }
@@ -141,24 +160,31 @@ impl Tier {
 /// Returns a router's outcome probabilities. It selects one side of the traffic split by weight, then a random pod of
 /// that side, and retries only within that side. Source: ingress-nginx `balancer.lua`, which keeps a request's backend
 /// across retries.
-fn routed(front: PodId, view: &View, router: &RouterSpec, timeout: Span, backends: &Backends) -> Picks {
-    let mut picks = Picks::default();
-    let sides = view.sides(|_| true, |pod| backends.pods[pod].set);
+fn router_outcomes(
+    front: PodId,
+    view: &EndpointView,
+    router: &RouterSpec,
+    timeout: Span,
+    backends: &Backends,
+) -> ConnectOutcomes {
+    let mut picks = ConnectOutcomes::default();
+    let sides = view.split_sides(|_| true, |pod| backends.pods[pod].set);
     if sides.is_empty() {
         picks.bad.push(((Some(front), Loss::NoEndpoint), 1.0));
     }
     let via = backends.pods[front].node();
     let silences = timeout.as_nanos().saturating_sub(1) / router.connect_timeout.as_nanos().max(1);
     for (share, pods) in sides {
-        let of = |wanted: Answer| -> Vec<PodId> {
-            pods.iter().filter(|pod| backends.answer(via, **pod) == wanted).copied().collect()
+        let of = |wanted: ConnectResponse| -> Vec<PodId> {
+            pods.iter().filter(|pod| backends.connect_response(via, **pod) == wanted).copied().collect()
         };
-        let (good, refusing, silent) = (of(Answer::Serves), of(Answer::Refuses), of(Answer::Silent));
+        let (good, refusing, silent) =
+            (of(ConnectResponse::Serves), of(ConnectResponse::Refuses), of(ConnectResponse::Silent));
         let left = [good.len(), refusing.len(), silent.len()];
-        let (refused, silenced) = lost_of(left, router.next_tries.saturating_add(1), silences);
+        let (refused, silenced) = loss_probabilities(left, router.next_tries.saturating_add(1), silences);
         let served = (1.0 - refused - silenced).max(0.0);
         let even = |all: f64, pods: &[PodId]| share * all / pods.len().max(1) as f64;
-        picks.good.extend(good.iter().map(|pod| (Path { via, pod: *pod }, even(served, &good))));
+        picks.good.extend(good.iter().map(|pod| (ConnectionPath { via, pod: *pod }, even(served, &good))));
         let mut lose = |pods: &[PodId], loss, all| {
             picks.bad.extend(pods.iter().filter(|_| all > 0.0).map(|pod| ((Some(*pod), loss), even(all, pods))));
         };
@@ -171,7 +197,7 @@ fn routed(front: PodId, view: &View, router: &RouterSpec, timeout: Span, backend
 /// Returns the probabilities that a request is finally refused and that it times out, given the numbers of healthy,
 /// refusing and unresponsive pods. The router tries up to `tries` distinct pods, and the client can wait through
 /// `silences` connect timeouts.
-fn lost_of([good, refusing, silent]: [usize; 3], tries: u32, silences: u64) -> (f64, f64) {
+fn loss_probabilities([good, refusing, silent]: [usize; 3], tries: u32, silences: u64) -> (f64, f64) {
     let (mut refused, mut silenced) = (0.0, 0.0);
     // Probability that all attempts so far have failed, indexed by how many of them timed out.
     let mut failing = vec![1.0];
@@ -196,25 +222,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_router_that_tries_the_next_pod_loses_only_where_all_tries_fail() {
-        assert_eq!(lost_of([3, 1, 0], 1, 0), (0.25, 0.0));
-        assert_eq!(lost_of([3, 1, 0], 2, 0), (0.0, 0.0));
-        assert_eq!(lost_of([2, 2, 0], 2, 0), (0.5 * (1.0 / 3.0), 0.0));
-        assert_eq!(lost_of([0, 2, 0], 3, 0), (1.0, 0.0));
+    fn a_retrying_router_loses_a_request_only_if_all_attempts_fail() {
+        assert_eq!(loss_probabilities([3, 1, 0], 1, 0), (0.25, 0.0));
+        assert_eq!(loss_probabilities([3, 1, 0], 2, 0), (0.0, 0.0));
+        assert_eq!(loss_probabilities([2, 2, 0], 2, 0), (0.5 * (1.0 / 3.0), 0.0));
+        assert_eq!(loss_probabilities([0, 2, 0], 3, 0), (1.0, 0.0));
     }
 
     #[test]
-    fn a_silent_pod_costs_the_connect_time_out_and_with_it_the_clients_patience() {
-        assert_eq!(lost_of([3, 0, 1], 3, 0), (0.0, 0.25));
-        assert_eq!(lost_of([3, 0, 1], 3, 1), (0.0, 0.0));
+    fn an_unresponsive_pod_costs_a_connect_timeout_and_can_time_the_client_out() {
+        assert_eq!(loss_probabilities([3, 0, 1], 3, 0), (0.0, 0.25));
+        assert_eq!(loss_probabilities([3, 0, 1], 3, 1), (0.0, 0.0));
     }
 
     #[test]
-    fn a_thousand_pods_and_tries_are_no_more_work_than_a_table() {
+    fn loss_probabilities_stay_cheap_for_a_thousand_pods_and_attempts() {
         // Two thirds of the pods are bad, so 2,000 attempts almost certainly reach a healthy one.
-        let (refused, silenced) = lost_of([1_000, 1_000, 1_000], 2_000, 10_000);
+        let (refused, silenced) = loss_probabilities([1_000, 1_000, 1_000], 2_000, 10_000);
         assert!(refused + silenced < 1e-9, "{refused} {silenced}");
-        let (refused, silenced) = lost_of([0, 500, 500], 1_000, 10_000);
+        let (refused, silenced) = loss_probabilities([0, 500, 500], 1_000, 10_000);
         assert!((refused - 0.5).abs() < 1e-9 && (silenced - 0.5).abs() < 1e-9, "{refused} {silenced}");
     }
 }

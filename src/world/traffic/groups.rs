@@ -6,22 +6,22 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::TrafficEvent;
-use super::arrivals::Clock;
-use super::backends::{Backends, Life};
-use super::busy::Busy;
-use super::calls::Calls;
-use super::connections::Pool;
-use super::conntrack::Stale;
-use super::crowd::{Crowd, Shares};
-use super::exposure::{Exposure, Peril};
-use super::fronts::Tier;
+use super::arrivals::ArrivalProcess;
+use super::backends::{Backends, ProcessStage};
+use super::busy::BusyDistribution;
+use super::calls::SingleRequests;
+use super::connections::ConnectionPool;
+use super::conntrack::StaleConntrack;
+use super::even_shares::{EndpointSet, Shares};
+use super::exposure::{LossRisk, TimeAtRisk};
+use super::fronts::FrontTier;
 use super::ledger::Ledger;
-use super::picks::Picks;
-use super::service_time::{ServiceTimes, law, longest};
-use super::settle::{Flow, Past};
-use super::tally::{Part, Tally};
-use super::target_classes::{ClassSnapshot, Via};
-use super::view::Views;
+use super::picks::ConnectOutcomes;
+use super::service_time::{ServiceTimes, service_time_dist, truncation_point};
+use super::settle::{PastInterval, RequestBatch};
+use super::tally::{ClientContribution, OutcomeTotals};
+use super::target_classes::{ClassSnapshot, EntryTarget};
+use super::view::EndpointViews;
 use crate::base::{Name, Rate, Span, Time};
 use crate::engine::Timer;
 use crate::world::ids::{AppId, GroupId, NodeId, PodId};
@@ -32,17 +32,17 @@ use crate::world::spec::{Connections, GroupSpec, Place, Settling, Spec};
 
 /// The runtime state of a client group.
 #[derive(Clone, Debug)]
-pub(super) struct Group {
+pub(super) struct ClientGroup {
     pub(super) id: GroupId,
     pub(super) name: Name,
     /// The workload that the clients connect to: the front tier if there is one, otherwise the backend itself.
     pub(super) app: AppId,
     /// The front tier (such as an ingress controller) that requests pass through, if any.
-    pub(super) tier: Option<Box<Tier>>,
-    pub(super) manner: Manner,
+    pub(super) tier: Option<Box<FrontTier>>,
+    pub(super) manner: SimulationMode,
     /// The clients, sorted by location. Each sends an equal share of the group's requests.
     pub(super) clients: Vec<Client>,
-    pub(super) clock: Clock,
+    pub(super) clock: ArrivalProcess,
     /// All requests sent before this time have been assigned an outcome.
     pub(super) settled: Time,
     /// Number of intervals settled so far. Keys their random samples.
@@ -54,40 +54,40 @@ pub(super) struct Group {
     /// The classes of load balancer targets that `shares` refers to.
     pub(super) classes: Option<Arc<[ClassSnapshot]>>,
     /// Each client's endpoints while the optimization for large, healthy workloads is in use. Otherwise empty.
-    pub(super) crowds: Vec<Crowd>,
+    pub(super) crowds: Vec<EndpointSet>,
     /// Causes of failure after connecting, each with its fraction of the requests that reach a pod.
-    pub(super) beyond: Arc<[(Peril, f64)]>,
+    pub(super) beyond: Arc<[(LossRisk, f64)]>,
     /// The outcome probabilities of all clients, summed.
-    pub(super) tally: Tally,
+    pub(super) tally: OutcomeTotals,
     /// Whether any client's contribution to `tally` was recomputed since the last `refresh`.
     pub(super) has_moved: bool,
     /// Whether the connections that existed before the run have been opened.
     stood: bool,
     /// Cached distribution of busy connections for unbounded pools, keyed by request rate, client count and CPU
     /// contention.
-    need: Option<((Rate, usize, bool), Arc<Busy>)>,
+    need: Option<((Rate, usize, bool), Arc<BusyDistribution>)>,
     /// Total requests sent over keep-alive connections, as `(count, expected count)`.
     pub(super) sent: (u64, f64),
     /// Recent intervals whose requests are counted as answered but may still be in flight.
-    pub(super) past: VecDeque<Past>,
+    pub(super) past: VecDeque<PastInterval>,
     /// Whether `past` may be out of time order, which only retries cause.
     pub(super) is_past_unordered: bool,
     /// Failed attempts that are waiting for their retry.
-    pub(super) retries: Vec<Flow>,
+    pub(super) retries: Vec<RequestBatch>,
     /// The longest possible time from sending a request to its response.
     pub(super) reach: Span,
     /// The fraction of requests that exceed the client timeout, indexed by `[CPUs contended][pod at full speed]`.
     pub(super) given_up: [[f64; 2]; 2],
-    pub(super) exposure: Exposure,
+    pub(super) exposure: TimeAtRisk,
     /// Start of the current total outage, in which every request fails.
     outage: Option<Time>,
-    pub(super) calls: Calls,
+    pub(super) calls: SingleRequests,
     stale_alarm: Timer,
 }
 
 /// How a client group's requests are simulated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Manner {
+pub(super) enum SimulationMode {
     /// As counts per interval, without individual requests.
     Counts,
     /// Individually, with events for each request.
@@ -98,7 +98,7 @@ pub(super) enum Manner {
 
 /// Where a client runs: on a node, in a pod or outside the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Seat {
+pub(super) enum ClientLocation {
     Node(NodeId),
     Pod(PodId, NodeId),
     Outside,
@@ -107,90 +107,90 @@ pub(super) enum Seat {
 /// One client of a group.
 #[derive(Clone, Debug)]
 pub(super) struct Client {
-    pub(super) seat: Seat,
+    pub(super) seat: ClientLocation,
     name: Name,
-    pub(super) picks: Picks,
+    pub(super) picks: ConnectOutcomes,
     /// The unresponsive pods that the client can select, each with its fraction of new connections.
     pub(super) holes: Arc<[(PodId, f64)]>,
-    pub(super) pool: Pool,
-    pub(super) stale: Stale,
+    pub(super) pool: ConnectionPool,
+    pub(super) stale: StaleConntrack,
     /// The version of `stale` when `part` was last computed.
     counted: u64,
-    /// The client's contribution to the group's `Tally`.
-    part: Part,
+    /// The client's contribution to the group's `OutcomeTotals`.
+    part: ClientContribution,
     /// The group's `sent` total when this client's pool was last updated. Used while the pool is reconnecting.
     mark: (u64, f64),
 }
 
 /// The fraction of a client group's answered requests that goes to a pod, optionally through a load balancer target.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Share {
-    pub(super) via: Via,
+pub(super) struct RequestShare {
+    pub(super) via: EntryTarget,
     /// The front-tier pod that these requests pass through, if any.
     pub(super) front: Option<PodId>,
     pub(super) pod: PodId,
     pub(super) part: f64,
 }
 
-impl Share {
+impl RequestShare {
     /// Whether these requests go to or through the pod.
-    pub(super) fn passes(&self, pod: PodId) -> bool {
+    pub(super) fn goes_through(&self, pod: PodId) -> bool {
         self.pod == pod || self.front == Some(pod)
     }
 }
 
-impl Seat {
+impl ClientLocation {
     /// Whether a change on node `at` (`None`: anywhere in the cluster) affects a client at this location.
-    pub(super) fn minds(self, at: Option<NodeId>) -> bool {
+    pub(super) fn is_affected_by(self, at: Option<NodeId>) -> bool {
         at.is_none() || self.node().is_none() || self.node() == at
     }
     pub(super) fn node(self) -> Option<NodeId> {
         match self {
-            Seat::Node(node) | Seat::Pod(_, node) => Some(node),
-            Seat::Outside => None,
+            ClientLocation::Node(node) | ClientLocation::Pod(_, node) => Some(node),
+            ClientLocation::Outside => None,
         }
     }
 }
 
 impl Client {
     /// Whether the client's pool is reopening connections with no risk of losing a request.
-    pub(super) fn refills(&self) -> bool {
+    pub(super) fn is_refilling_pool(&self) -> bool {
         self.part.refills
     }
     /// Returns the group's requests since the last call as `(count, expected count)`, given its running total `sent`.
-    pub(super) fn since_mark(&mut self, sent: (u64, f64)) -> (u64, f64) {
+    pub(super) fn take_new_requests(&mut self, sent: (u64, f64)) -> (u64, f64) {
         let (count, mean) = std::mem::replace(&mut self.mark, sent);
         (sent.0 - count, sent.1 - mean)
     }
     /// Returns the outcome probabilities of connections opened between `from` and `to`, including stale conntrack
     /// entries.
-    pub(super) fn picks_between(&self, from: Time, to: Time, backends: &Backends) -> Cow<'_, Picks> {
+    pub(super) fn outcomes_between(&self, from: Time, to: Time, backends: &Backends) -> Cow<'_, ConnectOutcomes> {
         let Some(node) = self.seat.node() else { return Cow::Borrowed(&self.picks) };
-        let met = self.stale.shares(from, to);
+        let met = self.stale.hit_fractions(from, to);
         match met.is_empty() {
             true => Cow::Borrowed(&self.picks),
-            false => Cow::Owned(self.picks.with_stale(&met, node, backends)),
+            false => Cow::Owned(self.picks.with_stale_conntrack(&met, node, backends)),
         }
     }
 }
 
-impl Group {
-    pub(super) fn new(id: GroupId, ctx: &mut Ctx<'_>) -> Group {
+impl ClientGroup {
+    pub(super) fn new(id: GroupId, ctx: &mut Ctx<'_>) -> ClientGroup {
         let spec = &ctx.spec.groups[id];
         let app = &ctx.spec.apps[spec.app];
         let name = Name::new(&app.name).with(Name::new(&spec.name));
-        let tier = spec.via.map(|front| Box::new(Tier::new(front, spec.app, spec.timeout, ctx)));
-        let delay = Group::delay(ctx);
-        let head = tier.as_ref().map_or(Span::ZERO, |tier| tier.adds(delay));
+        let tier = spec.via.map(|front| Box::new(FrontTier::new(front, spec.app, spec.timeout, ctx)));
+        let delay = ClientGroup::network_delay(ctx);
+        let head = tier.as_ref().map_or(Span::ZERO, |tier| tier.added_latency(delay));
         let time = |warm| ServiceTimes::new(app, warm, spec.timeout).delayed(head);
-        let group = Group {
+        let group = ClientGroup {
             id,
             name,
             app: spec.via.unwrap_or(spec.app),
             tier,
-            manner: manner(spec, queues(spec.app, ctx.spec)),
+            manner: simulation_mode(spec, can_queue(spec.app, ctx.spec)),
             clients: Vec::new(),
-            clock: Clock::new(spec, name, ctx.draws, ctx.now),
+            clock: ArrivalProcess::new(spec, name, ctx.draws, ctx.now),
             settled: ctx.now,
             interval: 0,
             cuts: 0,
@@ -198,7 +198,7 @@ impl Group {
             classes: None,
             crowds: Vec::new(),
             beyond: Arc::new([]),
-            tally: Tally::default(),
+            tally: OutcomeTotals::default(),
             has_moved: false,
             stood: false,
             need: None,
@@ -206,11 +206,12 @@ impl Group {
             past: VecDeque::new(),
             is_past_unordered: false,
             retries: Vec::new(),
-            reach: time(app.warm_up.is_zero()).slowed(app.flaw.slower).longest() + delay,
-            given_up: [false, true].map(|work| [false, true].map(|warm| time(warm).when(work).too_long())),
-            exposure: Exposure::default(),
+            reach: time(app.warm_up.is_zero()).slowed(app.flaw.slower).max_in_flight() + delay,
+            given_up: [false, true]
+                .map(|work| [false, true].map(|warm| time(warm).for_contention(work).timeout_fraction())),
+            exposure: TimeAtRisk::default(),
             outage: None,
-            calls: Calls::default(),
+            calls: SingleRequests::default(),
             stale_alarm: Timer::default(),
         };
         if let Some(at) = spec.next_change(ctx.now) {
@@ -220,16 +221,16 @@ impl Group {
     }
 
     /// Whether the group's requests go to or through this workload.
-    pub(super) fn asks(&self, app: AppId) -> bool {
-        self.app == app || self.end() == app
+    pub(super) fn uses_workload(&self, app: AppId) -> bool {
+        self.app == app || self.backend_workload() == app
     }
     /// Returns the backend workload that finally answers the requests.
-    pub(super) fn end(&self) -> AppId {
+    pub(super) fn backend_workload(&self) -> AppId {
         self.tier.as_ref().map_or(self.app, |tier| tier.end)
     }
     /// Returns the latency that the front tier adds to a request, or zero without one.
-    pub(super) fn head(&self, ctx: &Ctx<'_>) -> Span {
-        self.tier.as_ref().map_or(Span::ZERO, |tier| tier.adds(Group::delay(ctx)))
+    pub(super) fn front_tier_latency(&self, ctx: &Ctx<'_>) -> Span {
+        self.tier.as_ref().map_or(Span::ZERO, |tier| tier.added_latency(ClientGroup::network_delay(ctx)))
     }
     /// Recomputes the group's clients and their outcome probabilities from the cluster state. Settle up to now first.
     /// If `at` is set, only that node or its rules changed, so clients on other nodes are skipped.
@@ -237,60 +238,62 @@ impl Group {
         &mut self,
         at: Option<NodeId>,
         backends: &Backends,
-        views: &mut Views,
+        views: &mut EndpointViews,
         ledger: &mut Ledger,
         ctx: &mut Ctx<'_>,
     ) {
         // Per-client lists are not maintained while equal shares are in use, so refresh every client.
-        let at = if self.disperse() { None } else { at };
+        let at = if self.use_explicit_shares() { None } else { at };
         match at {
-            Some(node) => self.enlist_at(node, backends, views, ledger, ctx),
-            None => self.enlist(backends, views, ledger, ctx),
+            Some(node) => self.sync_client_on(node, backends, views, ledger, ctx),
+            None => self.sync_clients(backends, views, ledger, ctx),
         }
-        let at = if self.stood && self.learn_need(backends, ctx) { None } else { at };
-        let (places, app) = (self.places_at(at), self.app);
+        let at = if self.stood && self.update_busy_distribution(backends, ctx) { None } else { at };
+        let (places, app) = (self.affected_client_range(at), self.app);
         for place in places.clone() {
             let client = &mut self.clients[place];
-            if !client.seat.minds(at) {
+            if !client.seat.is_affected_by(at) {
                 continue;
             }
             match client.seat {
-                Seat::Node(node) | Seat::Pod(_, node) => client.picks.follow_node(node, app, views, backends),
-                Seat::Outside => {
-                    client.picks = Picks::from_outside(app, ctx.spec.groups[self.id].timeout, backends, ctx);
-                    self.classes = client.picks.classes();
+                ClientLocation::Node(node) | ClientLocation::Pod(_, node) => {
+                    client.picks.recompute_from_node(node, app, views, backends)
+                }
+                ClientLocation::Outside => {
+                    client.picks = ConnectOutcomes::from_outside(app, ctx.spec.groups[self.id].timeout, backends, ctx);
+                    self.classes = client.picks.target_classes();
                 }
             }
             if !client.holes.is_empty() || !client.picks.bad.is_empty() {
-                client.holes = client.picks.holes();
+                client.holes = client.picks.black_holed_pods();
             }
-            if ctx.now == Time::ZERO && self.manner != Manner::Streams {
+            if ctx.now == Time::ZERO && self.manner != SimulationMode::Streams {
                 let mut draw = ctx.draws.at(Purpose::Placement as u16, self.name.with(client.name), 0);
-                client.pool.stand(&client.picks, backends, &mut draw);
+                client.pool.open_initial_connections(&client.picks, backends, &mut draw);
             }
         }
-        if self.manner == Manner::Streams {
+        if self.manner == SimulationMode::Streams {
             self.reopen_streams(backends, ledger, ctx);
         }
         for place in places {
-            if self.clients[place].seat.minds(at) {
-                self.count(place, backends, ctx);
+            if self.clients[place].seat.is_affected_by(at) {
+                self.recount_client(place, backends, ctx);
             }
         }
-        self.arm_stale(ctx);
-        self.count_restless(backends, ctx);
+        self.schedule_conntrack_timer(ctx);
+        self.recount_unstable_clients(backends, ctx);
         if let Some(tier) = &mut self.tier {
-            tier.look(&self.clients, self.id, backends, views, ctx);
+            tier.refresh(&self.clients, self.id, backends, views, ctx);
         }
-        self.share_out(backends);
-        self.exposure.set(self.id, self.perils(), ctx.now, &mut ctx.out.facts);
-        self.set_outage(ledger, ctx.now);
-        self.start_calls(ctx);
-        self.gather(views, backends, ctx);
+        self.update_shares(backends);
+        self.exposure.set_risks(self.id, self.loss_risks(), ctx.now, &mut ctx.out.facts);
+        self.update_outage(ledger, ctx.now);
+        self.start_arrivals(ctx);
+        self.try_use_even_shares(views, backends, ctx);
         self.has_moved = false;
     }
     /// Updates the distribution of busy connections for unbounded pools. Returns whether it changed.
-    fn learn_need(&mut self, backends: &Backends, ctx: &Ctx<'_>) -> bool {
+    fn update_busy_distribution(&mut self, backends: &Backends, ctx: &Ctx<'_>) -> bool {
         let spec = &ctx.spec.groups[self.id];
         if spec.connections != Connections::LastUsed {
             return false;
@@ -299,51 +302,54 @@ impl Group {
         if self.need.as_ref().is_some_and(|(known, _)| *known == of) {
             return false;
         }
-        let time = ServiceTimes::new(&ctx.spec.apps[self.end()], true, spec.timeout).when(backends.works);
-        let time = time.delayed(self.head(ctx));
-        let busy = Arc::new(Busy::new(spec.arrivals, of.0, of.1, time, Group::delay(ctx)));
+        let time = ServiceTimes::new(&ctx.spec.apps[self.backend_workload()], true, spec.timeout)
+            .for_contention(backends.works);
+        let time = time.delayed(self.front_tier_latency(ctx));
+        let busy = Arc::new(BusyDistribution::new(spec.arrivals, of.0, of.1, time, ClientGroup::network_delay(ctx)));
         self.clients.iter_mut().for_each(|client| client.pool.busy = Some(busy.clone()));
         self.need = Some((of, busy));
         true
     }
     /// Opens the initial connections of unbounded pools. Runs once, after all clients are known.
-    pub(super) fn stand(&mut self, backends: &Backends, ctx: &Ctx<'_>) {
-        if std::mem::replace(&mut self.stood, true) || !self.learn_need(backends, ctx) {
+    pub(super) fn open_initial_connections(&mut self, backends: &Backends, ctx: &Ctx<'_>) {
+        if std::mem::replace(&mut self.stood, true) || !self.update_busy_distribution(backends, ctx) {
             return;
         }
         for client in &mut self.clients {
             let mut draw = ctx.draws.at(Purpose::Placement as u16, self.name.with(client.name), 0);
-            client.pool.stand(&client.picks, backends, &mut draw);
+            client.pool.open_initial_connections(&client.picks, backends, &mut draw);
         }
         for place in 0..self.clients.len() {
-            self.count(place, backends, ctx);
+            self.recount_client(place, backends, ctx);
         }
-        self.share_out(backends);
+        self.update_shares(backends);
     }
     /// Updates unbounded pools after the request rate or the service time has changed.
-    pub(super) fn follow_need(&mut self, backends: &Backends, ctx: &Ctx<'_>) {
-        if self.stood && self.learn_need(backends, ctx) {
+    pub(super) fn update_unbounded_pools(&mut self, backends: &Backends, ctx: &Ctx<'_>) {
+        if self.stood && self.update_busy_distribution(backends, ctx) {
             for place in 0..self.clients.len() {
-                self.count(place, backends, ctx);
+                self.recount_client(place, backends, ctx);
             }
-            self.share_out(backends);
+            self.update_shares(backends);
         }
     }
     /// Returns the index range of the clients that a change on node `at` (`None`: anywhere) may affect.
-    fn places_at(&self, at: Option<NodeId>) -> Range<usize> {
+    fn affected_client_range(&self, at: Option<NodeId>) -> Range<usize> {
         match (at, self.clients.first().map(|client| client.seat)) {
-            (Some(node), Some(Seat::Node(_))) => self.place_of(Seat::Node(node)).map_or(0..0, |place| place..place + 1),
+            (Some(node), Some(ClientLocation::Node(_))) => {
+                self.find_client(ClientLocation::Node(node)).map_or(0..0, |place| place..place + 1)
+            }
             _ => 0..self.clients.len(),
         }
     }
     /// Returns the index of the client at `seat`, or its insertion point.
-    pub(super) fn place_of(&self, seat: Seat) -> Result<usize, usize> {
+    pub(super) fn find_client(&self, seat: ClientLocation) -> Result<usize, usize> {
         self.clients.binary_search_by_key(&seat, |client| client.seat)
     }
     /// Recomputes the contribution of the client at index `place` to the group's tally.
-    pub(super) fn count(&mut self, place: usize, backends: &Backends, ctx: &Ctx<'_>) {
+    pub(super) fn recount_client(&mut self, place: usize, backends: &Backends, ctx: &Ctx<'_>) {
         let client = &mut self.clients[place];
-        let part = Part::of(client, self.manner, ctx.spec.groups[self.id].idempotent, ctx.now, backends);
+        let part = ClientContribution::of(client, self.manner, ctx.spec.groups[self.id].idempotent, ctx.now, backends);
         self.tally.replace(client.seat, &client.part, &part);
         if part.refills && !client.part.refills {
             client.mark = self.sent;
@@ -354,104 +360,112 @@ impl Group {
     }
     /// Recomputes the contributions of clients whose stale conntrack entries have changed. With individually simulated
     /// requests, it recomputes all unstable clients, because their pool changes are not counted during settling.
-    fn count_restless(&mut self, backends: &Backends, ctx: &Ctx<'_>) {
-        for seat in self.tally.restless() {
-            let Ok(place) = self.place_of(seat) else { continue };
+    fn recount_unstable_clients(&mut self, backends: &Backends, ctx: &Ctx<'_>) {
+        for seat in self.tally.unstable_clients() {
+            let Ok(place) = self.find_client(seat) else { continue };
             let client = &self.clients[place];
-            if self.manner == Manner::Calls || client.counted != client.stale.version() {
-                self.count(place, backends, ctx);
+            if self.manner == SimulationMode::Calls || client.counted != client.stale.version() {
+                self.recount_client(place, backends, ctx);
             }
         }
     }
 
     /// Adds and removes clients to match the cluster state.
-    fn enlist(&mut self, backends: &Backends, views: &mut Views, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
-        let mut seats = self.seats(backends, views, ctx);
+    fn sync_clients(&mut self, backends: &Backends, views: &mut EndpointViews, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
+        let mut seats = self.client_locations(backends, views, ctx);
         seats.sort_unstable();
         let here = self.clients.iter().map(|client| client.seat);
         if here.clone().eq(seats.iter().copied()) {
             return;
         }
-        let gone: Vec<Seat> = here.filter(|seat| seats.binary_search(seat).is_err()).collect();
+        let gone: Vec<ClientLocation> = here.filter(|seat| seats.binary_search(seat).is_err()).collect();
         for seat in gone {
-            self.dismiss(seat, backends, ledger, ctx);
+            self.remove_client(seat, backends, ledger, ctx);
         }
         for seat in seats {
-            self.admit(seat, backends, ctx);
+            self.add_client(seat, backends, ctx);
         }
     }
     /// Adds or removes the client on one node to match the node's state.
-    fn enlist_at(
+    fn sync_client_on(
         &mut self,
         node: NodeId,
         backends: &Backends,
-        views: &mut Views,
+        views: &mut EndpointViews,
         ledger: &mut Ledger,
         ctx: &mut Ctx<'_>,
     ) {
         match ctx.spec.groups[self.id].place {
             Place::Pool(pool) => {
-                if backends.runs_in(node, pool) && self.has_rules(node, views, ctx) {
-                    self.admit(Seat::Node(node), backends, ctx);
+                if backends.is_powered_in_pool(node, pool) && self.has_proxy_rules(node, views, ctx) {
+                    self.add_client(ClientLocation::Node(node), backends, ctx);
                 } else {
-                    self.dismiss(Seat::Node(node), backends, ledger, ctx);
+                    self.remove_client(ClientLocation::Node(node), backends, ledger, ctx);
                 }
             }
             // Whether clients in pods or outside the cluster exist does not depend on a node's rules.
             Place::App(_) | Place::Outside => {}
         }
     }
-    fn admit(&mut self, seat: Seat, backends: &Backends, ctx: &Ctx<'_>) {
-        let Err(place) = self.place_of(seat) else { return };
+    fn add_client(&mut self, seat: ClientLocation, backends: &Backends, ctx: &Ctx<'_>) {
+        let Err(place) = self.find_client(seat) else { return };
         let name = match seat {
-            Seat::Node(node) => backends.machine_name(node),
-            Seat::Pod(pod, _) => ctx.store.pods().name(pod),
-            Seat::Outside => Name::new("outside"),
+            ClientLocation::Node(node) => backends.node_name(node),
+            ClientLocation::Pod(pod, _) => ctx.store.pods().name(pod),
+            ClientLocation::Outside => Name::new("outside"),
         };
         let size = match ctx.spec.groups[self.id].connections {
             Connections::KeptAlive { pool } => u64::from(pool.max(1)),
             Connections::New | Connections::LastUsed | Connections::Stream { .. } => 0,
         };
-        let (picks, mut pool, stale, part) = (Picks::default(), Pool::new(size), Stale::default(), Part::default());
+        let (picks, mut pool, stale, part) = (
+            ConnectOutcomes::default(),
+            ConnectionPool::new(size),
+            StaleConntrack::default(),
+            ClientContribution::default(),
+        );
         let holes = Arc::new([]);
         pool.busy = self.need.as_ref().map(|(_, busy)| busy.clone());
         self.clients.insert(place, Client { seat, name, picks, holes, pool, stale, counted: 0, part, mark: self.sent });
     }
     /// Whether kube-proxy has programmed the node. Also subscribes the group to the node's rules for its workload.
-    fn has_rules(&self, node: NodeId, views: &mut Views, ctx: &Ctx<'_>) -> bool {
-        views.want(node, self.app, self.id, ctx).is_synced()
+    fn has_proxy_rules(&self, node: NodeId, views: &mut EndpointViews, ctx: &Ctx<'_>) -> bool {
+        views.track_rules(node, self.app, self.id, ctx).is_synced()
     }
-    fn seats(&self, backends: &Backends, views: &mut Views, ctx: &Ctx<'_>) -> Vec<Seat> {
+    fn client_locations(&self, backends: &Backends, views: &mut EndpointViews, ctx: &Ctx<'_>) -> Vec<ClientLocation> {
         match ctx.spec.groups[self.id].place {
-            Place::Pool(pool) => {
-                backends.running(pool).filter(|node| self.has_rules(*node, views, ctx)).map(Seat::Node).collect()
-            }
+            Place::Pool(pool) => backends
+                .powered_nodes(pool)
+                .filter(|node| self.has_proxy_rules(*node, views, ctx))
+                .map(ClientLocation::Node)
+                .collect(),
             Place::App(app) => {
-                let seat = |pod: &PodId| backends.pods[*pod].node().map(|node| Seat::Pod(*pod, node));
-                let seats: Vec<Seat> = backends.open_pods(app).iter().filter_map(seat).collect();
+                let seat = |pod: &PodId| backends.pods[*pod].node().map(|node| ClientLocation::Pod(*pod, node));
+                let seats: Vec<ClientLocation> = backends.accepting_pods(app).iter().filter_map(seat).collect();
                 for node in seats.iter().filter_map(|seat| seat.node()) {
-                    self.has_rules(node, views, ctx);
+                    self.has_proxy_rules(node, views, ctx);
                 }
                 seats
             }
-            Place::Outside => vec![Seat::Outside],
+            Place::Outside => vec![ClientLocation::Outside],
         }
     }
     /// Removes a client. Its in-flight requests are abandoned unless its pod is shutting down gracefully.
-    fn dismiss(&mut self, seat: Seat, backends: &Backends, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
+    fn remove_client(&mut self, seat: ClientLocation, backends: &Backends, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
         let finishes = match seat {
-            Seat::Pod(pod, node) => {
-                backends.host(node).powered && matches!(backends.pods[pod].life, Life::Announcing | Life::Closing)
+            ClientLocation::Pod(pod, node) => {
+                backends.host(node).powered
+                    && matches!(backends.pods[pod].life, ProcessStage::Announcing | ProcessStage::Closing)
             }
-            Seat::Node(_) | Seat::Outside => false,
+            ClientLocation::Node(_) | ClientLocation::Outside => false,
         };
-        let Ok(place) = self.place_of(seat) else { return };
+        let Ok(place) = self.find_client(seat) else { return };
         if !finishes {
-            self.abandon(seat, backends, ledger, ctx);
+            self.abandon_requests_of(seat, backends, ledger, ctx);
         }
         let client = self.clients.remove(place);
         self.tally.remove(seat, &client.part);
-        if self.manner == Manner::Streams {
+        if self.manner == SimulationMode::Streams {
             let streams: u64 = client.pool.open.iter().map(|open| open.count).sum();
             ledger.in_flight -= streams;
             if finishes { ledger.ok += streams } else { ledger.abandoned += streams }
@@ -464,7 +478,7 @@ impl Group {
         let open = |client: &Client| client.pool.open.iter().map(|open| open.count).sum::<u64>();
         let missing = u64::from(count).saturating_sub(self.clients.iter().map(open).sum());
         let places: Vec<(usize, f64)> =
-            self.clients.iter().enumerate().map(|(i, c)| (i, c.picks.keeping(backends))).collect();
+            self.clients.iter().enumerate().map(|(i, c)| (i, c.picks.keep_alive_probability(backends))).collect();
         let mut willing = places.iter().filter(|(_, keeps)| *keeps > 0.0).count() as u64;
         if missing == 0 || willing == 0 {
             return;
@@ -477,69 +491,73 @@ impl Group {
             (left, willing) = (left - part, willing - 1);
             let client = &mut self.clients[place];
             client.pool.size = open(client) + part;
-            client.pool.stand(&client.picks, backends, &mut draw);
+            client.pool.open_initial_connections(&client.picks, backends, &mut draw);
         }
         ledger.sent += missing;
         ledger.attempts += missing;
         ledger.in_flight += missing;
     }
 
-    pub(super) fn set_outage(&mut self, ledger: &mut Ledger, now: Time) {
+    pub(super) fn update_outage(&mut self, ledger: &mut Ledger, now: Time) {
         if let Some(since) = self.outage {
             ledger.longest_outage = ledger.longest_outage.max(now.since(since));
         }
-        let all_fail = self.tally.all_fail(self.clients.len()) || self.all_lost_beyond();
+        let all_fail = self.tally.all_fail(self.clients.len()) || self.all_fail_downstream();
         self.outage = if all_fail { self.outage.or(Some(now)) } else { None };
     }
 
     /// Drops expired conntrack entries and sets a timer for when requests next start or stop hitting the remaining
     /// ones.
-    fn arm_stale(&mut self, ctx: &mut Ctx<'_>) {
+    fn schedule_conntrack_timer(&mut self, ctx: &mut Ctx<'_>) {
         let now = ctx.now;
-        let restless = self.tally.restless();
+        let restless = self.tally.unstable_clients();
         if restless.is_empty() {
             return;
         }
-        let places: Vec<usize> = restless.into_iter().filter_map(|seat| self.place_of(seat).ok()).collect();
+        let places: Vec<usize> = restless.into_iter().filter_map(|seat| self.find_client(seat).ok()).collect();
         let last = places.iter().filter_map(|place| self.clients[*place].stale.expire(now)).max();
-        let next = places.iter().filter_map(|place| self.clients[*place].stale.next_turn(now)).min();
+        let next = places.iter().filter_map(|place| self.clients[*place].stale.next_hit_change(now)).min();
         let Some(end) = next.or(last) else { return };
         let generation = self.stale_alarm.arm();
         ctx.at(end, Event::Traffic(TrafficEvent::StaleEnds { group: self.id, generation }));
     }
-    pub(super) fn awaits_stale(&self, generation: crate::engine::Generation) -> bool {
+    pub(super) fn is_conntrack_timer_current(&self, generation: crate::engine::Generation) -> bool {
         self.stale_alarm.is_current(generation)
     }
 
     /// Returns the requests per second that go to or through the pod.
-    pub(super) fn rate_to(&self, pod: PodId) -> f64 {
-        if self.manner == Manner::Streams {
+    pub(super) fn request_rate_to(&self, pod: PodId) -> f64 {
+        if self.manner == SimulationMode::Streams {
             return 0.0;
         }
-        self.part_now(pod) * self.clock.rate.as_f64()
+        self.current_fraction_at(pod) * self.clock.rate.as_f64()
     }
     /// Returns the keep-alive connections to the pod as `(count, requests per second on each)`.
-    pub(super) fn held(&self, pod: PodId) -> impl Iterator<Item = (u64, f64)> + '_ {
+    pub(super) fn connections_to(&self, pod: PodId) -> impl Iterator<Item = (u64, f64)> + '_ {
         let rate = self.clock.rate.as_f64() / self.clients.len().max(1) as f64;
-        let kept = self.clients.iter().filter(|_| self.manner != Manner::Streams);
-        kept.flat_map(move |client| client.pool.held(pod)).map(move |(count, share)| (count, share * rate))
+        let kept = self.clients.iter().filter(|_| self.manner != SimulationMode::Streams);
+        kept.flat_map(move |client| client.pool.connections_to(pod)).map(move |(count, share)| (count, share * rate))
     }
     /// Returns the number of open streams to the pod.
-    pub(super) fn streams(&self, pod: PodId) -> u64 {
-        if self.manner != Manner::Streams { 0 } else { self.clients.iter().map(|client| client.pool.to(pod)).sum() }
+    pub(super) fn streams_to(&self, pod: PodId) -> u64 {
+        if self.manner != SimulationMode::Streams {
+            0
+        } else {
+            self.clients.iter().map(|client| client.pool.count_to(pod)).sum()
+        }
     }
     /// Returns the one-way network delay between a client and a pod.
-    pub(super) fn delay(ctx: &Ctx<'_>) -> Span {
+    pub(super) fn network_delay(ctx: &Ctx<'_>) -> Span {
         ctx.spec.timings.network.median()
     }
 }
 
 /// Whether the workload's concurrency limit can ever be reached, assuming that all in-flight requests go to one pod. A
 /// limit that is never reached needs no queue simulation.
-fn queues(app: AppId, spec: &Spec) -> bool {
+fn can_queue(app: AppId, spec: &Spec) -> bool {
     let asked = &spec.apps[app];
     let Some(limit) = asked.concurrency else { return false };
-    let longest = |work| longest(law(asked, work)) * (2 * u64::from(asked.flaw.slower.max(1)));
+    let longest = |work| truncation_point(service_time_dist(asked, work)) * (2 * u64::from(asked.flaw.slower.max(1)));
     let longest = longest(false).max(longest(true)).as_secs_f64();
     let groups = spec.groups.iter().filter(|group| group.app == app);
     let under_way: f64 = groups
@@ -554,15 +572,15 @@ fn queues(app: AppId, spec: &Spec) -> bool {
 
 /// Selects the simulation mode. Requests that affect each other, through a queue or retry budget, are simulated
 /// individually.
-fn manner(spec: &GroupSpec, queues: bool) -> Manner {
+fn simulation_mode(spec: &GroupSpec, queues: bool) -> SimulationMode {
     match (spec.connections, spec.settling) {
-        (Connections::Stream { .. }, _) => Manner::Streams,
+        (Connections::Stream { .. }, _) => SimulationMode::Streams,
         (Connections::New | Connections::KeptAlive { .. } | Connections::LastUsed, Settling::PerRequest) => {
-            Manner::Calls
+            SimulationMode::Calls
         }
         (Connections::New | Connections::KeptAlive { .. } | Connections::LastUsed, Settling::Interval) => {
             let budget = spec.retries > 0 && spec.retry_budget.is_some();
-            if queues || budget { Manner::Calls } else { Manner::Counts }
+            if queues || budget { SimulationMode::Calls } else { SimulationMode::Counts }
         }
     }
 }

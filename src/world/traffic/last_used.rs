@@ -6,66 +6,72 @@
 //! attempts lose requests only if the client has no connection left.
 //!
 //! When requests are counted per interval, the number of busy connections follows its steady-state distribution
-//! ([`Busy`]), even right after connections were reset, and connections keep their order of use. An oversized pool
-//! shrinks at the end of an interval.
+//! ([`BusyDistribution`]), even right after connections were reset, and connections keep their order of use. An
+//! oversized pool shrinks at the end of an interval.
 
-use super::backends::{Answer, Backends};
-use super::busy::Busy;
-use super::connections::{Open, Pool, Slot, Tries, Used, spread};
-use super::exposure::Peril;
-use super::picks::{Path, Picks};
+use super::backends::{Backends, ConnectResponse};
+use super::busy::BusyDistribution;
+use super::connections::{
+    ConnectAttempts, ConnectionHealth, ConnectionPool, OpenConnections, PoolOutcome, attribute_failed_attempts,
+};
+use super::exposure::LossRisk;
+use super::picks::{ConnectOutcomes, ConnectionPath};
 use crate::engine::Draw;
 use crate::world::messages::fact::Loss;
 
 /// Maximum number of missing connections that are opened one at a time. Any further ones are opened in bulk.
-const ONE_BY_ONE: u64 = 256;
+const MAX_SINGLE_OPENS: u64 = 256;
 /// Maximum number of batches in which new connections are sampled, to mix their order in the pool.
-const PORTIONS: u64 = 32;
+const MAX_OPEN_BATCHES: u64 = 32;
 /// Maximum number of pool entries kept in order of use. Less recently used entries are merged with others on the same
 /// path.
-const KINDS_MAX: usize = 256;
+const MAX_ORDERED_ENTRIES: usize = 256;
 
 /// The result of asking the connection pool for a connection, for an individually simulated request.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) enum Got {
+pub(super) enum CheckoutResult {
     /// The request gets a connection on this path.
-    Served(Path),
+    Served(ConnectionPath),
     /// The request fails for this reason.
-    Lost(Peril),
+    Lost(LossRisk),
     /// The new connection is black-holed, so the request waits for another connection to become idle.
-    Waits(Peril),
+    Waits(LossRisk),
 }
 
-impl Pool {
+impl ConnectionPool {
     /// Returns each group of connections with the fraction of requests that it carries, most recently used first.
-    pub(super) fn carried<'a>(&'a self, busy: &'a Busy) -> impl Iterator<Item = (&'a Open, f64)> + 'a {
+    pub(super) fn fractions_by_recency<'a>(
+        &'a self,
+        busy: &'a BusyDistribution,
+    ) -> impl Iterator<Item = (&'a OpenConnections, f64)> + 'a {
         self.open.iter().scan(0, |before, open| {
-            let share = busy.carried(*before + open.count) - busy.carried(*before);
+            let share = busy.fraction_carried_by(*before + open.count) - busy.fraction_carried_by(*before);
             *before += open.count;
             Some((open, share))
         })
     }
 
     /// Sends `sent` requests (expected value `mean`) through an unbounded pool and returns the losses.
-    pub(super) fn take_last_used(
+    pub(super) fn send_requests_unbounded(
         &mut self,
         (sent, mean): (u64, f64),
-        picks: &Picks,
+        picks: &ConnectOutcomes,
         backends: &Backends,
         idempotent: bool,
-        busy: &Busy,
+        busy: &BusyDistribution,
         draw: &mut Draw,
-    ) -> Used {
-        let mut used = Used::default();
+    ) -> PoolOutcome {
+        let mut used = PoolOutcome::default();
         let mut left = sent;
-        let shares: Vec<f64> = self.carried(busy).map(|(open, share)| share / open.count.max(1) as f64).collect();
+        let shares: Vec<f64> =
+            self.fractions_by_recency(busy).map(|(open, share)| share / open.count.max(1) as f64).collect();
         for (open, share) in self.open.iter_mut().zip(shares) {
-            let loss = match open.slot(backends) {
-                Slot::Live => continue,
-                Slot::Told => None,
-                Slot::Dead => Some(Loss::BlackHole),
-                Slot::Broken if idempotent => None,
-                Slot::Broken => Some(Loss::Reset),
+            let loss = match open.health(backends) {
+                ConnectionHealth::Live => continue,
+                ConnectionHealth::Told => None,
+                ConnectionHealth::Dead => Some(Loss::BlackHole),
+                ConnectionHealth::Broken if idempotent => None,
+                ConnectionHealth::Broken => Some(Loss::Reset),
             };
             // Each unhealthy connection is closed by the first request that uses it.
             let hit = |requests: f64| -libm::expm1(-requests * share);
@@ -78,8 +84,8 @@ impl Pool {
             }
         }
         self.open.retain(|open| open.count > 0);
-        self.open_where_none_is_idle(left, picks, backends, busy, draw, &mut used);
-        self.close_unused(mean, busy, draw);
+        self.open_on_demand(left, picks, backends, busy, draw, &mut used);
+        self.close_idle(mean, busy, draw);
         used
     }
 
@@ -87,24 +93,25 @@ impl Pool {
     ///
     /// Expected losses are based on the actual number of attempts. This is unbiased across seeds, because each attempt
     /// is decided before its outcome.
-    fn open_where_none_is_idle(
+    fn open_on_demand(
         &mut self,
         requests: u64,
-        picks: &Picks,
+        picks: &ConnectOutcomes,
         backends: &Backends,
-        busy: &Busy,
+        busy: &BusyDistribution,
         draw: &mut Draw,
-        used: &mut Used,
+        used: &mut PoolOutcome,
     ) {
-        let fills = picks.keeping(backends);
-        let mut tries = Tries::default();
+        let fills = picks.keep_alive_probability(backends);
+        let mut tries = ConnectAttempts::default();
         let mut open: u64 = self.open.iter().map(|open| open.count).sum();
         let alone = open == 0;
-        let mut left = self.open_many(requests, fills, &mut open, busy, draw, &mut tries);
-        while left > 0 && busy.opens(open) > 0.0 {
-            let (needs, fails) = (busy.opens(open), busy.opens(open) * (1.0 - fills));
+        let mut left = self.open_in_bulk(requests, fills, &mut open, busy, draw, &mut tries);
+        while left > 0 && busy.new_connection_fraction(open) > 0.0 {
+            let (needs, fails) =
+                (busy.new_connection_fraction(open), busy.new_connection_fraction(open) * (1.0 - fills));
             let succeeds = needs * fills;
-            let before = requests_before(succeeds, left, draw);
+            let before = failures_before_success(succeeds, left, draw);
             tries.not_filled += draw.binomial(before, if succeeds < 1.0 { fails / (1.0 - succeeds) } else { 0.0 });
             left -= before;
             if left > 0 {
@@ -115,28 +122,28 @@ impl Pool {
         }
         tries.mean = (tries.filled + tries.not_filled) as f64;
         let first = used.lost.len();
-        spread(&tries, picks, 1.0 - fills, draw, used);
+        attribute_failed_attempts(&tries, picks, 1.0 - fills, draw, used);
         if !alone {
             // A black-holed attempt loses no request, because the request takes an existing connection once it is idle.
-            let waits = |(_, loss): Peril| loss == Loss::BlackHole;
+            let waits = |(_, loss): LossRisk| loss == Loss::BlackHole;
             let tried = used.lost.split_off(first);
             used.lost.extend(tried.into_iter().filter(|(peril, _, _)| !waits(*peril)));
         }
         used.tries = tries.mean;
-        self.put_first(tries.filled, picks, backends, draw);
+        self.open_as_most_recent(tries.filled, picks, backends, draw);
     }
     /// Samples connection attempts in bulk while the pool is far too small, when nearly every request opens a
     /// connection. Returns the number of requests left.
-    fn open_many(
+    fn open_in_bulk(
         &mut self,
         requests: u64,
         fills: f64,
         open: &mut u64,
-        busy: &Busy,
+        busy: &BusyDistribution,
         draw: &mut Draw,
-        tries: &mut Tries,
+        tries: &mut ConnectAttempts,
     ) -> u64 {
-        let missing = busy.in_steady_state(0.0).saturating_sub(*open + ONE_BY_ONE);
+        let missing = busy.sample_pool_size(0.0).saturating_sub(*open + MAX_SINGLE_OPENS);
         if missing == 0 || fills <= 0.0 || requests == 0 {
             return requests;
         }
@@ -150,39 +157,45 @@ impl Pool {
         requests - missing - fails
     }
     /// Opens `count` new connections and puts them at the most recently used end of the pool.
-    pub(super) fn put_first(&mut self, count: u64, picks: &Picks, backends: &Backends, draw: &mut Draw) {
+    pub(super) fn open_as_most_recent(
+        &mut self,
+        count: u64,
+        picks: &ConnectOutcomes,
+        backends: &Backends,
+        draw: &mut Draw,
+    ) {
         if count == 0 {
             return;
         }
         let picks = &picks.per_target(backends);
         // Mix the order, so that each path is near the front in proportion to its share.
-        let portion = count.div_ceil(PORTIONS);
-        let mut mixed: Vec<Open> = Vec::new();
+        let portion = count.div_ceil(MAX_OPEN_BATCHES);
+        let mut mixed: Vec<OpenConnections> = Vec::new();
         let mut left = count;
         while left > 0 {
-            let mut some = Pool::new(0);
-            some.fill(portion.min(left), picks, backends, draw);
+            let mut some = ConnectionPool::new(0);
+            some.open_connections(portion.min(left), picks, backends, draw);
             left -= portion.min(left);
             mixed.append(&mut some.open);
         }
         mixed.append(&mut self.open);
-        let rest = mixed.split_off(mixed.len().min(KINDS_MAX));
+        let rest = mixed.split_off(mixed.len().min(MAX_ORDERED_ENTRIES));
         self.open = mixed;
-        for Open { path, count, orphan } in rest {
+        for OpenConnections { path, count, orphan } in rest {
             let place = self.open.iter().rposition(|open| (open.path, open.orphan) == (path, orphan));
             match place {
                 Some(place) => self.open[place].count += count,
-                None => self.open.push(Open { path, count, orphan }),
+                None => self.open.push(OpenConnections { path, count, orphan }),
             }
         }
     }
     /// Closes connections that reached the idle timeout during an interval with `mean` expected requests.
-    fn close_unused(&mut self, mean: f64, busy: &Busy, draw: &mut Draw) {
+    fn close_idle(&mut self, mean: f64, busy: &BusyDistribution, draw: &mut Draw) {
         let mut open: u64 = self.open.iter().map(|open| open.count).sum();
-        if open < 2 || draw.unit() >= busy.of_idle_time(mean) {
+        if open < 2 || draw.unit() >= busy.idle_timeout_fraction(mean) {
             return;
         }
-        let enough = busy.in_steady_state(draw.unit()).max(1);
+        let enough = busy.sample_pool_size(draw.unit()).max(1);
         while open > enough
             && let Some(last) = self.open.last_mut()
         {
@@ -194,47 +207,49 @@ impl Pool {
 
     /// Takes a connection for one request, which holds it until the response. Also returns the probability of losing
     /// the request. `others` says whether other requests hold connections.
-    pub(super) fn take_idle(
+    pub(super) fn check_out(
         &mut self,
-        picks: &Picks,
+        picks: &ConnectOutcomes,
         backends: &Backends,
         idempotent: bool,
         others: bool,
         draw: &mut Draw,
-    ) -> (Got, f64) {
+    ) -> (CheckoutResult, f64) {
         while let Some(open) = self.open.first_mut() {
-            let slot = open.slot(backends);
+            let slot = open.health(backends);
             let path = open.path;
             open.count -= 1;
             self.open.retain(|open| open.count > 0);
             match slot {
-                Slot::Live | Slot::Told => return (Got::Served(path), 0.0),
-                Slot::Dead => return (Got::Lost((Some(path.pod), Loss::BlackHole)), 1.0),
-                Slot::Broken if idempotent => {}
-                Slot::Broken => return (Got::Lost((Some(path.pod), Loss::Reset)), 1.0),
+                ConnectionHealth::Live | ConnectionHealth::Told => return (CheckoutResult::Served(path), 0.0),
+                ConnectionHealth::Dead => return (CheckoutResult::Lost((Some(path.pod), Loss::BlackHole)), 1.0),
+                ConnectionHealth::Broken if idempotent => {}
+                ConnectionHealth::Broken => return (CheckoutResult::Lost((Some(path.pod), Loss::Reset)), 1.0),
             }
         }
-        let waits = |(_, loss): Peril| others && loss == Loss::BlackHole;
+        let waits = |(_, loss): LossRisk| others && loss == Loss::BlackHole;
         let lost: f64 = picks.bad.iter().filter(|(peril, _)| !waits(*peril)).map(|(_, share)| share).sum();
-        match picks.pick(draw.unit()) {
-            Ok(path) => (Got::Served(path), lost),
-            Err(peril) if waits(peril) => (Got::Waits(peril), lost),
-            Err(peril) => (Got::Lost(peril), lost),
+        match picks.sample(draw.unit()) {
+            Ok(path) => (CheckoutResult::Served(path), lost),
+            Err(peril) if waits(peril) => (CheckoutResult::Waits(peril), lost),
+            Err(peril) => (CheckoutResult::Lost(peril), lost),
         }
     }
     /// Returns a connection to the pool after a response. Returns `false` if the connection closes instead.
-    pub(super) fn give_back(&mut self, path: Path, backends: &Backends) -> bool {
-        if backends.answer(path.via, path.pod) != Answer::Serves || backends.is_announcing(path.pod) {
+    pub(super) fn check_in(&mut self, path: ConnectionPath, backends: &Backends) -> bool {
+        if backends.connect_response(path.via, path.pod) != ConnectResponse::Serves
+            || backends.is_announcing_shutdown(path.pod)
+        {
             return false;
         }
         match self.open.first_mut() {
             Some(open) if open.path == path && !open.orphan => open.count += 1,
-            Some(_) | None => self.open.insert(0, Open { path, count: 1, orphan: false }),
+            Some(_) | None => self.open.insert(0, OpenConnections { path, count: 1, orphan: false }),
         }
         true
     }
     /// Takes the most recently returned connection out of the pool.
-    pub(super) fn take_back(&mut self) -> Option<Path> {
+    pub(super) fn pop_most_recent(&mut self) -> Option<ConnectionPath> {
         let open = self.open.first_mut()?;
         let path = open.path;
         open.count -= 1;
@@ -244,7 +259,7 @@ impl Pool {
 }
 
 /// Samples the number of failures before the first success (probability `succeeds` each), capped at `left`.
-fn requests_before(succeeds: f64, left: u64, draw: &mut Draw) -> u64 {
+fn failures_before_success(succeeds: f64, left: u64, draw: &mut Draw) -> u64 {
     if succeeds >= 1.0 {
         return 0;
     }

@@ -2,8 +2,8 @@
 //!
 //! Each client group's requests are *settled* (counted and assigned an outcome) once per interval between changes that
 //! affect the group. There is no event per request, so the cost does not depend on the request rate. Pod state
-//! (`Backends`), the nodes' kube-proxy rules (`Views`) and the clients' connections (`Pool`) change only between
-//! intervals.
+//! (`Backends`), the nodes' kube-proxy rules (`EndpointViews`) and the clients' connections (`Pool`) change only
+//! between intervals.
 //!
 //! Given the cluster's history, results are exact for groups that use
 //! [`Connections::New`](crate::world::spec::Connections::New) with Poisson arrivals, including interrupted requests.
@@ -22,16 +22,14 @@
 
 mod arrivals;
 mod backends;
-mod balanced;
-mod beyond;
+mod balancer_retries;
 mod busy;
 mod calls;
-mod concern;
 mod connections;
 mod conntrack;
-mod crowd;
 mod cuts;
-mod elsewhere;
+mod downstream;
+mod even_shares;
 mod exposure;
 mod faults;
 mod flows;
@@ -39,8 +37,10 @@ mod fronts;
 mod groups;
 mod last_used;
 mod ledger;
+mod load_balancers;
 mod picks;
 mod process;
+mod relevance;
 mod service_time;
 mod settle;
 mod tally;
@@ -49,16 +49,16 @@ mod target_classes;
 mod tests;
 mod view;
 
-pub use beyond::Served;
+pub use downstream::Served;
 pub use faults::TrafficDisturbance;
 pub use ledger::{Latency, Ledger};
 
 use std::sync::Arc;
 
-use backends::{Backends, Life};
-use calls::Desks;
-use groups::Group;
-use view::{NAT_AFTER_FILTER, RuleChanges, Views};
+use backends::{Backends, ProcessStage};
+use calls::PodQueues;
+use groups::ClientGroup;
+use view::{EndpointViews, NAT_COMMIT_DELAY, RuleChanges};
 
 use crate::base::{IdVec, Name, Time};
 use crate::engine::Generation;
@@ -174,16 +174,16 @@ pub enum TrafficEvent {
 #[derive(Clone, Debug)]
 pub struct Traffic {
     backends: Backends,
-    views: Views,
+    views: EndpointViews,
     /// Reusable buffers for [`Traffic::rules_changed`].
     rule_changes: RuleChanges,
-    groups: IdVec<GroupId, Group>,
+    groups: IdVec<GroupId, ClientGroup>,
     ledgers: IdVec<GroupId, Ledger>,
     /// For each workload, the client groups that send requests to it or through it.
     asking: Arc<IdVec<AppId, Vec<GroupId>>>,
     /// For each workload, the client groups that run in its pods.
     seated: Arc<IdVec<AppId, Vec<GroupId>>>,
-    desks: Desks,
+    desks: PodQueues,
     /// Workloads whose newly started processes currently fail to listen (an injected fault).
     deaf: Vec<AppId>,
     /// Nodes that are CPU-starved, so their pods take twice as long per request.
@@ -201,10 +201,10 @@ impl Traffic {
     pub fn begin(ctx: &mut Ctx<'_>) -> Traffic {
         let mut backends = Backends::new(ctx);
         for pod in ctx.store.pods().ids() {
-            backends.learn_pod(pod, ctx);
+            backends.track_pod(pod, ctx);
             let object = ctx.store.pods().now(pod);
             if object.node.is_some() && object.is_live() && object.phase == Phase::Running {
-                backends.pods[pod].life = Life::Running;
+                backends.pods[pod].life = ProcessStage::Running;
                 backends.set_serving(pod, Serving::Open);
                 ctx.notify(Notice::Serves(pod, Serving::Open));
             }
@@ -223,13 +223,13 @@ impl Traffic {
         }
         let mut traffic = Traffic {
             backends,
-            views: Views::default(),
+            views: EndpointViews::default(),
             rule_changes: RuleChanges::default(),
             asking: Arc::new(asking),
             seated: Arc::new(seated),
-            groups: ids.iter().map(|id| Group::new(*id, ctx)).collect(),
+            groups: ids.iter().map(|id| ClientGroup::new(*id, ctx)).collect(),
             ledgers: ids.iter().map(|_| Ledger::default()).collect(),
-            desks: Desks::new(),
+            desks: PodQueues::new(),
             deaf: Vec::new(),
             slow: Vec::new(),
             works_until: Time::ZERO,
@@ -237,26 +237,26 @@ impl Traffic {
         };
         for pod in ctx.store.pods().ids() {
             if ctx.spec.apps[ctx.store.pods().app(pod)].router.is_some() {
-                traffic.views.reroute(pod, ctx.store.revision(), ctx);
+                traffic.views.update_routes(pod, ctx.store.revision(), ctx);
             }
         }
         traffic.track_balancers(ctx);
-        traffic.refresh(&ids, ctx);
+        traffic.refresh_groups(&ids, ctx);
         traffic
     }
 
     /// Sets a node's node pool and its stable name, which keys random samples. Call this once per node: at launch, or
     /// right after [`Traffic::begin`] for the initial nodes.
     pub fn name_node(&mut self, node: NodeId, name: Name, pool: Option<PoolId>, ctx: &mut Ctx<'_>) {
-        self.backends.learn_machines(ctx);
+        self.backends.add_new_nodes(ctx);
         let stands = |id: &GroupId| match ctx.spec.groups[*id].place {
             Place::Pool(place) => Some(place) == pool,
             Place::App(_) | Place::Outside => false,
         };
         let groups: Vec<GroupId> = self.groups.ids().filter(stands).collect();
-        self.settle(&groups, ctx);
-        self.backends.name_machine(node, name, pool);
-        self.refresh_at(Some(node), &groups, ctx);
+        self.settle_requests(&groups, ctx);
+        self.backends.set_node_identity(node, name, pool);
+        self.refresh_groups_at(Some(node), &groups, ctx);
     }
 
     /// Returns each client group's request totals, up to the last change that affected the group. Time at risk and
@@ -268,44 +268,54 @@ impl Traffic {
     /// Handles a traffic timer event.
     pub fn step(&mut self, event: TrafficEvent, ctx: &mut Ctx<'_>) {
         match event {
-            TrafficEvent::Listens { pod, process } if self.is(pod, process) => self.listens(pod, ctx),
-            TrafficEvent::Reacts { pod, process } if self.is(pod, process) => self.reacts(pod, ctx),
-            TrafficEvent::Closes { pod, process } if self.is(pod, process) => {
-                self.close(pod, cuts::Blow::CloseTold, ctx);
+            TrafficEvent::Listens { pod, process } if self.is_current_process(pod, process) => {
+                self.start_listening(pod, ctx)
             }
-            TrafficEvent::Exits { pod, process } if self.is(pod, process) => self.exits(pod, ctx),
-            TrafficEvent::WarmedUp { pod, process } if self.is(pod, process) => self.warmed_up(pod, ctx),
-            TrafficEvent::Frees { pod, process } if self.is(pod, process) => self.frees(pod, ctx),
+            TrafficEvent::Reacts { pod, process } if self.is_current_process(pod, process) => {
+                self.handle_sigterm(pod, ctx)
+            }
+            TrafficEvent::Closes { pod, process } if self.is_current_process(pod, process) => {
+                self.close_listener(pod, cuts::Interruption::CloseTold, ctx);
+            }
+            TrafficEvent::Exits { pod, process } if self.is_current_process(pod, process) => {
+                self.exit_when_idle(pod, ctx)
+            }
+            TrafficEvent::WarmedUp { pod, process } if self.is_current_process(pod, process) => {
+                self.on_warmed_up(pod, ctx)
+            }
+            TrafficEvent::Frees { pod, process } if self.is_current_process(pod, process) => {
+                self.release_pod_worker(pod, ctx)
+            }
             TrafficEvent::Listens { .. }
             | TrafficEvent::Reacts { .. }
             | TrafficEvent::Closes { .. }
             | TrafficEvent::Exits { .. }
             | TrafficEvent::WarmedUp { .. }
             | TrafficEvent::Frees { .. } => {}
-            TrafficEvent::RateTurns { group } => self.rate_turns(group, ctx),
-            TrafficEvent::ProcessorsRest if ctx.now >= self.works_until => self.turn_processors(false, ctx),
+            TrafficEvent::RateTurns { group } => self.on_rate_change(group, ctx),
+            TrafficEvent::ProcessorsRest if ctx.now >= self.works_until => self.set_cpu_contention(false, ctx),
             TrafficEvent::ProcessorsRest => {}
-            TrafficEvent::Forwards { node } => self.forwards(node, ctx),
+            TrafficEvent::Forwards { node } => self.on_nat_table_committed(node, ctx),
             TrafficEvent::StaleEnds { group, generation } => {
-                if self.groups[group].awaits_stale(generation) {
-                    self.settle(&[group], ctx);
-                    self.refresh(&[group], ctx);
+                if self.groups[group].is_conntrack_timer_current(generation) {
+                    self.settle_requests(&[group], ctx);
+                    self.refresh_groups(&[group], ctx);
                 }
             }
             TrafficEvent::Arrives { group, generation } => {
                 let (backends, ledger) = ((&self.backends, &mut self.desks), &mut self.ledgers[group]);
-                self.groups[group].arrive(generation, backends, ledger, ctx);
+                self.groups[group].on_arrival(generation, backends, ledger, ctx);
             }
             TrafficEvent::Answered { group, call, generation } => {
                 let (backends, ledger) = ((&self.backends, &mut self.desks), &mut self.ledgers[group]);
-                self.groups[group].answered(call, generation, backends, ledger, ctx);
+                self.groups[group].complete_request(call, generation, backends, ledger, ctx);
             }
             TrafficEvent::GivesUp { group, call, generation } => {
-                self.groups[group].gives_up(call, generation, &mut self.ledgers[group], ctx);
+                self.groups[group].on_client_timeout(call, generation, &mut self.ledgers[group], ctx);
             }
             TrafficEvent::Retries { group, call, generation } => {
                 let (backends, ledger) = ((&self.backends, &mut self.desks), &mut self.ledgers[group]);
-                self.groups[group].retry(call, generation, backends, ledger, ctx);
+                self.groups[group].retry_request(call, generation, backends, ledger, ctx);
             }
         }
     }
@@ -316,29 +326,29 @@ impl Traffic {
     }
     /// Cancels the pending start-up of the pod's new process, so it never listens.
     pub fn never_listens(&mut self, pod: PodId) {
-        self.backends.pods[pod].count();
+        self.backends.pods[pod].bump_generation();
     }
     /// Sends SIGTERM to the pod's process.
     pub fn sigterm(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        self.terminate(pod, ctx);
+        self.deliver_sigterm(pod, ctx);
     }
     /// Kills the pod's process and resets its connections.
     pub fn sigkill(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        self.kill(pod, ctx);
+        self.kill_process(pod, ctx);
     }
     /// Records that the pod's sandbox was created (`true`) or removed. Without a sandbox, packets to the pod are
     /// dropped.
     pub fn sandbox(&mut self, pod: PodId, there: bool, ctx: &mut Ctx<'_>) {
-        self.turn_sandbox(pod, there, ctx);
+        self.set_sandbox_exists(pod, there, ctx);
     }
     /// Applies a change in a node's power state or network link.
     pub fn host_changed(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        self.turn_host(node, ctx);
+        self.apply_host_change(node, ctx);
     }
     /// Applies a kube-proxy sync that moved a node's rules from EndpointSlice revision `from` to `to`.
     pub fn rules_changed(&mut self, node: NodeId, from: Revision, to: Revision, ctx: &mut Ctx<'_>) {
         let mut changes = std::mem::take(&mut self.rule_changes);
-        self.views.touched(node, from, to, &mut changes, ctx);
+        self.views.changed_workloads(node, from, to, &mut changes, ctx);
         if !changes.apps.is_empty() {
             self.apply_rules(node, from, to, &mut changes, ctx);
         }
@@ -353,29 +363,29 @@ impl Traffic {
         ctx: &mut Ctx<'_>,
     ) {
         // A node's first sync adds a client, which changes every other client's share of the requests.
-        self.settle_at((from != Revision(0)).then_some(node), &changes.groups, ctx);
-        if self.views.advance(node, changes, from, to, ctx) {
-            let mut draw = ctx.draw(Purpose::ProxySync, self.backends.machine_name(node).part(1), to.0);
-            ctx.after(NAT_AFTER_FILTER.sample(&mut draw), Event::Traffic(TrafficEvent::Forwards { node }));
+        self.settle_requests_at((from != Revision(0)).then_some(node), &changes.groups, ctx);
+        if self.views.update_rules(node, changes, from, to, ctx) {
+            let mut draw = ctx.draw(Purpose::ProxySync, self.backends.node_name(node).part(1), to.0);
+            ctx.after(NAT_COMMIT_DELAY.sample(&mut draw), Event::Traffic(TrafficEvent::Forwards { node }));
         }
         changes.apps.retain(|app| self.reclassify(node, *app, ctx));
         let (views, backends, reclassified) = (&self.views, &self.backends, &changes.apps);
         changes.groups.retain(|id| {
             let group = &mut self.groups[*id];
-            let rests = group.is_at_rest(ctx) && views.has_same_picks(node, group.app)
+            let rests = group.depends_only_on_endpoints(ctx) && views.has_same_destinations(node, group.app)
                 || group.depends_only_on_classes(ctx) && !reclassified.contains(&group.app);
-            from == Revision(0) || !rests && !group.follows_rules((node, from, to), views, backends, ctx)
+            from == Revision(0) || !rests && !group.apply_sync_to_even_shares((node, from, to), views, backends, ctx)
         });
-        self.refresh_at(Some(node), &changes.groups, ctx);
+        self.refresh_groups_at(Some(node), &changes.groups, ctx);
     }
-    fn forwards(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        let RuleChanges { apps, groups, .. } = self.views.between(node);
-        self.settle_at(Some(node), &groups, ctx);
-        self.views.forward(node);
+    fn on_nat_table_committed(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
+        let RuleChanges { apps, groups, .. } = self.views.awaiting_nat_commit(node);
+        self.settle_requests_at(Some(node), &groups, ctx);
+        self.views.commit_nat_table(node);
         for app in apps {
             self.reclassify(node, app, ctx);
         }
-        self.refresh_at(Some(node), &groups, ctx);
+        self.refresh_groups_at(Some(node), &groups, ctx);
     }
     /// Marks the CPUs shared by all hosts as contended until `until`.
     pub fn processors_work(&mut self, until: Time, ctx: &mut Ctx<'_>) {
@@ -384,11 +394,11 @@ impl Traffic {
         }
         self.works_until = until;
         ctx.at(until, Event::Traffic(TrafficEvent::ProcessorsRest));
-        self.turn_processors(true, ctx);
+        self.set_cpu_contention(true, ctx);
     }
     /// Whether the CPUs shared by all hosts are contended.
     #[cfg(test)]
-    fn processors_are_at_work(&self) -> bool {
+    fn is_cpu_contended(&self) -> bool {
         self.backends.works
     }
     /// Disables the optimization for very large workloads, so that tests can check that it does not change outcomes.
@@ -396,7 +406,7 @@ impl Traffic {
     pub fn lists_crowds(&mut self, ctx: &mut Ctx<'_>) {
         self.backends.lists = true;
         let all: Vec<GroupId> = self.groups.ids().collect();
-        self.refresh(&all, ctx);
+        self.refresh_groups(&all, ctx);
     }
     /// Starts or ends a cluster DNS outage. Clients inside the cluster need DNS for every new connection.
     pub fn set_dns(&mut self, answers: bool, ctx: &mut Ctx<'_>) {
@@ -405,97 +415,100 @@ impl Traffic {
             Place::Outside => false,
         };
         let groups: Vec<GroupId> = self.groups.ids().filter(inside).collect();
-        self.settle(&groups, ctx);
+        self.settle_requests(&groups, ctx);
         self.backends.nameless = !answers;
-        self.refresh(&groups, ctx);
+        self.refresh_groups(&groups, ctx);
     }
-    fn turn_processors(&mut self, work: bool, ctx: &mut Ctx<'_>) {
+    fn set_cpu_contention(&mut self, work: bool, ctx: &mut Ctx<'_>) {
         if self.backends.works == work {
             return;
         }
         let notices = |id: &GroupId| ctx.spec.apps[ctx.spec.groups[*id].app].latency_busy.is_some();
         let groups: Vec<GroupId> = self.groups.ids().filter(notices).collect();
-        self.settle(&groups, ctx);
+        self.settle_requests(&groups, ctx);
         self.backends.works = work;
-        groups.iter().for_each(|id| self.groups[*id].follow_need(&self.backends, ctx));
+        groups.iter().for_each(|id| self.groups[*id].update_unbounded_pools(&self.backends, ctx));
     }
     /// Moves ingress controller pod `front` to EndpointSlice revision `to`.
     pub fn routes_changed(&mut self, front: PodId, to: Revision, ctx: &mut Ctx<'_>) {
-        let groups = self.views.passing(front);
-        self.settle(&groups, ctx);
-        self.views.reroute(front, to, ctx);
-        self.refresh(&groups, ctx);
+        let groups = self.views.groups_through(front);
+        self.settle_requests(&groups, ctx);
+        self.views.update_routes(front, to, ctx);
+        self.refresh_groups(&groups, ctx);
     }
     /// Skips computing latency percentiles and the final in-flight count, which cost more than all other totals.
-    pub(crate) fn forgo_latencies(&mut self) {
+    pub(crate) fn disable_latency_recording(&mut self) {
         self.forgoes_latencies = true;
     }
     /// Settles all requests up to now and computes the final totals. Call this at the end of the run.
     pub fn finish(&mut self, ctx: &mut Ctx<'_>) {
         let all: Vec<GroupId> = self.groups.ids().collect();
-        self.settle(&all, ctx);
+        self.settle_requests(&all, ctx);
         for id in all {
             let (group, ledger) = (&mut self.groups[id], &mut self.ledgers[id]);
-            group.close_books(ledger, ctx);
+            group.finalize_ledger(ledger, ctx);
             if !self.forgoes_latencies {
-                group.leave_open(&self.backends, ledger, ctx);
-                group.sum_latencies(ledger, ctx);
+                group.count_in_flight_at_end(&self.backends, ledger, ctx);
+                group.compute_latency_percentiles(ledger, ctx);
             }
         }
     }
     /// Whether any client will still start or stop hitting stale conntrack entries after `now`.
-    pub(crate) fn meets_stale_entries(&self, now: Time) -> bool {
-        self.groups.iter().any(|group| group.clients.iter().any(|client| client.stale.next_turn(now).is_some()))
+    pub(crate) fn has_pending_conntrack_changes(&self, now: Time) -> bool {
+        self.groups.iter().any(|group| group.clients.iter().any(|client| client.stale.next_hit_change(now).is_some()))
     }
     /// Returns the current request rate, error rate and latency of a ReplicaSet's pods, or `None` if they get no
     /// requests.
     pub fn served_by(&self, app: AppId, set: SetId, spec: &Spec) -> Option<Served> {
         let groups = self.asking[app].iter().map(|id| &self.groups[*id]);
-        beyond::served(groups, set, &self.backends, spec)
+        downstream::replica_set_metrics(groups, set, &self.backends, spec)
     }
     /// Returns how the pod's IP address currently responds to connections.
     pub fn serving(&self, pod: PodId) -> Serving {
         self.backends.pods.get(pod).map_or(Serving::Silent, |process| process.serving)
     }
 
-    fn is(&self, pod: PodId, process: u32) -> bool {
-        self.backends.pods.get(pod).is_some_and(|known| known.number() == process && known.life != Life::None)
+    fn is_current_process(&self, pod: PodId, process: u32) -> bool {
+        self.backends
+            .pods
+            .get(pod)
+            .is_some_and(|known| known.generation() == process && known.life != ProcessStage::None)
     }
-    fn settle(&mut self, groups: &[GroupId], ctx: &mut Ctx<'_>) {
-        self.settle_at(None, groups, ctx);
+    fn settle_requests(&mut self, groups: &[GroupId], ctx: &mut Ctx<'_>) {
+        self.settle_requests_at(None, groups, ctx);
     }
-    fn settle_at(&mut self, at: Option<NodeId>, groups: &[GroupId], ctx: &mut Ctx<'_>) {
+    fn settle_requests_at(&mut self, at: Option<NodeId>, groups: &[GroupId], ctx: &mut Ctx<'_>) {
         for id in groups.iter().copied() {
-            self.groups[id].settle(at, &self.backends, &mut self.ledgers[id], ctx);
+            self.groups[id].settle_requests(at, &self.backends, &mut self.ledgers[id], ctx);
         }
     }
-    fn refresh(&mut self, groups: &[GroupId], ctx: &mut Ctx<'_>) {
-        self.refresh_at(None, groups, ctx);
+    fn refresh_groups(&mut self, groups: &[GroupId], ctx: &mut Ctx<'_>) {
+        self.refresh_groups_at(None, groups, ctx);
     }
-    fn refresh_at(&mut self, at: Option<NodeId>, groups: &[GroupId], ctx: &mut Ctx<'_>) {
+    fn refresh_groups_at(&mut self, at: Option<NodeId>, groups: &[GroupId], ctx: &mut Ctx<'_>) {
         for id in groups.iter().copied() {
             self.groups[id].refresh(at, &self.backends, &mut self.views, &mut self.ledgers[id], ctx);
         }
     }
-    fn rate_turns(&mut self, id: GroupId, ctx: &mut Ctx<'_>) {
-        if self.groups[id].clock.turned_at(ctx.now) {
+    fn on_rate_change(&mut self, id: GroupId, ctx: &mut Ctx<'_>) {
+        if self.groups[id].clock.rate_changed_at(ctx.now) {
             return;
         }
-        self.settle(&[id], ctx);
+        self.settle_requests(&[id], ctx);
         let (spec, group) = (&ctx.spec.groups[id], &mut self.groups[id]);
-        group.clock.turn(spec, group.name, ctx.draws, ctx.now);
-        group.turn_calls(ctx);
-        group.follow_need(&self.backends, ctx);
+        group.clock.update_rate(spec, group.name, ctx.draws, ctx.now);
+        group.reschedule_arrival(ctx);
+        group.update_unbounded_pools(&self.backends, ctx);
         if let Some(at) = spec.next_change(ctx.now) {
             ctx.at(at, Event::Traffic(TrafficEvent::RateTurns { group: id }));
         }
     }
     /// Frees one of the pod's workers and starts the next queued request that has not timed out.
-    fn frees(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    fn release_pod_worker(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(desk) = self.desks.get_mut(&pod) else { return };
         desk.busy = desk.busy.saturating_sub(1);
-        while let Some((group, call, generation)) = Group::next_in_queue(&mut self.desks, pod) {
-            if self.groups[group].work(pod, call, generation, &self.backends, ctx) {
+        while let Some((group, call, generation)) = ClientGroup::next_in_queue(&mut self.desks, pod) {
+            if self.groups[group].start_processing(pod, call, generation, &self.backends, ctx) {
                 if let Some(desk) = self.desks.get_mut(&pod) {
                     desk.busy += 1;
                 }

@@ -5,11 +5,11 @@ use crate::engine::Dist;
 use crate::world::spec::AppSpec;
 
 /// Tail probability at which unbounded service time distributions are truncated.
-const LONGEST_SHARE: f64 = 1e-12;
+const TRUNCATION_PROBABILITY: f64 = 1e-12;
 /// The z-score of the 99th percentile of a normal distribution.
 const Z99: f64 = 2.326_347_874_040_841;
 /// The z-score with a tail probability of 1e-12.
-const Z_LONGEST: f64 = 7.034_484_090_4;
+const Z_TRUNCATION: f64 = 7.034_484_090_4;
 
 /// A workload's service time distribution, truncated at the client's timeout.
 #[derive(Clone, Copy, Debug)]
@@ -35,61 +35,61 @@ impl ServiceTime {
         ServiceTime { head: self.head + head, ..self }
     }
     /// Returns the distribution with the client's timeout reduced by `waited`.
-    pub(super) fn after(self, waited: Span) -> ServiceTime {
+    pub(super) fn after_waiting(self, waited: Span) -> ServiceTime {
         ServiceTime { timeout: self.timeout - waited.min(self.timeout), ..self }
     }
     /// Returns the longest time that a request can be in flight.
-    pub(super) fn longest(self) -> Span {
-        let longest = longest(self.dist).as_nanos().saturating_mul(self.factor);
+    pub(super) fn max_in_flight(self) -> Span {
+        let longest = truncation_point(self.dist).as_nanos().saturating_mul(self.factor);
         longest.saturating_add(self.head.as_nanos()).min(self.timeout.as_nanos()).into_span()
     }
     /// Returns the median time in flight, which is used to compute time at risk.
-    pub(super) fn typical(self) -> Span {
+    pub(super) fn median(self) -> Span {
         (self.dist.median() * self.factor + self.head).min(self.timeout)
     }
     /// Returns the fraction of requests that exceed the client's timeout and are abandoned.
-    pub(super) fn too_long(self) -> f64 {
-        self.beyond(self.timeout)
+    pub(super) fn timeout_fraction(self) -> f64 {
+        self.survival(self.timeout)
     }
     /// Returns the mean time that a request is in flight, in seconds.
-    pub(super) fn mean(self) -> f64 {
-        self.rest_at(Span::ZERO) - self.rest_at(self.timeout)
+    pub(super) fn mean_secs(self) -> f64 {
+        self.expected_excess(Span::ZERO) - self.expected_excess(self.timeout)
     }
     /// Returns the fraction of requests that are in flight for longer than `x`.
-    pub(super) fn outlasts(self, x: Span) -> f64 {
-        if x >= self.timeout { 0.0 } else { self.beyond(x) }
+    pub(super) fn in_flight_survival(self, x: Span) -> f64 {
+        if x >= self.timeout { 0.0 } else { self.survival(x) }
     }
     /// Returns the fraction of requests that take longer than `x`, ignoring the timeout.
-    fn beyond(self, x: Span) -> f64 {
-        if x < self.head { 1.0 } else { beyond(self.dist, (x - self.head).as_secs_f64() / self.factor as f64) }
+    fn survival(self, x: Span) -> f64 {
+        if x < self.head { 1.0 } else { survival(self.dist, (x - self.head).as_secs_f64() / self.factor as f64) }
     }
     /// Returns E(S - x)+ for service time S: the integral of P(S > u) for `u` from `x` to infinity, in seconds.
-    fn rest_at(self, x: Span) -> f64 {
+    fn expected_excess(self, x: Span) -> f64 {
         let scale = self.factor as f64;
         let head = if x < self.head { (self.head - x).as_secs_f64() } else { 0.0 };
-        head + rest(self.dist, (x.max(self.head) - self.head).as_secs_f64() / scale) * scale
+        head + expected_excess(self.dist, (x.max(self.head) - self.head).as_secs_f64() / scale) * scale
     }
     /// Integrates the probability that a request is still in flight over ages `from` to `to`, in seconds. Only requests
     /// that finish within the timeout are considered.
-    pub(super) fn under_way(self, from: Span, to: Span) -> f64 {
+    pub(super) fn in_flight_integral(self, from: Span, to: Span) -> f64 {
         let (from, to) = (from.min(self.timeout), to.min(self.timeout));
         if to <= from {
             return 0.0;
         }
-        let open = self.rest_at(from) - self.rest_at(to);
-        let given_up = self.too_long();
+        let open = self.expected_excess(from) - self.expected_excess(to);
+        let given_up = self.timeout_fraction();
         let kept = open - given_up * (to - from).as_secs_f64();
         if given_up < 1.0 { (kept / (1.0 - given_up)).max(0.0) } else { 0.0 }
     }
     /// Samples the time until the last in-flight request completes, at `rate` requests per second. The result is the
     /// `luck` quantile of the distribution function exp(-rate * E(S - x)+).
-    pub(super) fn last_answer(self, rate: f64, luck: f64) -> Span {
-        let open = |x: Span| rate * self.under_way(x, self.timeout);
+    pub(super) fn time_to_last_response(self, rate: f64, luck: f64) -> Span {
+        let open = |x: Span| rate * self.in_flight_integral(x, self.timeout);
         let wanted = -libm::log(luck.max(f64::MIN_POSITIVE));
         if open(Span::ZERO) <= wanted {
             return Span::ZERO;
         }
-        let (mut low, mut high) = (0, self.longest().as_nanos());
+        let (mut low, mut high) = (0, self.max_in_flight().as_nanos());
         while low < high {
             let middle = low + (high - low) / 2;
             if open(Span::nanos(middle)) > wanted { low = middle + 1 } else { high = middle }
@@ -98,10 +98,10 @@ impl ServiceTime {
     }
     /// Returns the `q` quantile of the latency, capped at the client's timeout.
     pub(super) fn quantile(self, q: f64) -> Span {
-        let (mut low, mut high) = (0, self.longest().as_nanos());
+        let (mut low, mut high) = (0, self.max_in_flight().as_nanos());
         while low < high {
             let middle = low + (high - low) / 2;
-            if 1.0 - self.beyond(Span::nanos(middle)) < q { low = middle + 1 } else { high = middle }
+            if 1.0 - self.survival(Span::nanos(middle)) < q { low = middle + 1 } else { high = middle }
         }
         Span::nanos(low)
     }
@@ -113,11 +113,11 @@ pub(super) struct ServiceTimes([ServiceTime; 2]);
 
 impl ServiceTimes {
     pub(super) fn new(app: &AppSpec, warm: bool, timeout: Span) -> ServiceTimes {
-        let of = |works| ServiceTime::new(law(app, works), warm, timeout);
+        let of = |works| ServiceTime::new(service_time_dist(app, works), warm, timeout);
         ServiceTimes([of(false), of(true)])
     }
     /// Returns the distribution for requests sent with (`true`) or without CPU contention.
-    pub(super) fn when(self, work: bool) -> ServiceTime {
+    pub(super) fn for_contention(self, work: bool) -> ServiceTime {
         self.0[usize::from(work)]
     }
     /// Returns the distributions for a pod that is slower by a factor of `times`.
@@ -129,17 +129,17 @@ impl ServiceTimes {
         ServiceTimes(self.0.map(|time| time.delayed(head)))
     }
     /// Returns the distributions with the client's timeout reduced by `waited`.
-    pub(super) fn after(self, waited: Span) -> ServiceTimes {
-        ServiceTimes(self.0.map(|time| time.after(waited)))
+    pub(super) fn after_waiting(self, waited: Span) -> ServiceTimes {
+        ServiceTimes(self.0.map(|time| time.after_waiting(waited)))
     }
     /// Returns the longest time that a request can be in flight, with or without CPU contention.
-    pub(super) fn longest(self) -> Span {
-        self.0[0].longest().max(self.0[1].longest())
+    pub(super) fn max_in_flight(self) -> Span {
+        self.0[0].max_in_flight().max(self.0[1].max_in_flight())
     }
 }
 
 /// Returns the workload's service time distribution with (`work`) or without CPU contention.
-pub(super) fn law(app: &AppSpec, work: bool) -> Dist {
+pub(super) fn service_time_dist(app: &AppSpec, work: bool) -> Dist {
     app.latency_busy.filter(|_| work).unwrap_or(app.latency)
 }
 
@@ -152,18 +152,18 @@ impl IntoSpan for u64 {
     }
 }
 
-pub(super) fn longest(dist: Dist) -> Span {
+pub(super) fn truncation_point(dist: Dist) -> Span {
     match dist {
         Dist::Fixed(span) => span,
         Dist::Uniform { high, .. } => high,
-        Dist::Exponential { base, mean } => base + from_secs(-libm::log(LONGEST_SHARE) * mean.as_secs_f64()),
+        Dist::Exponential { base, mean } => base + from_secs(-libm::log(TRUNCATION_PROBABILITY) * mean.as_secs_f64()),
         Dist::LogNormal { median, p99 } => {
-            let sigma = sigma(median, p99);
-            from_secs(median.as_secs_f64() * libm::exp(sigma * Z_LONGEST))
+            let sigma = lognormal_sigma(median, p99);
+            from_secs(median.as_secs_f64() * libm::exp(sigma * Z_TRUNCATION))
         }
-        Dist::Weibull { scale, shape_milli } => {
-            from_secs(scale.as_secs_f64() * libm::pow(-libm::log(LONGEST_SHARE), 1.0 / shape(shape_milli)))
-        }
+        Dist::Weibull { scale, shape_milli } => from_secs(
+            scale.as_secs_f64() * libm::pow(-libm::log(TRUNCATION_PROBABILITY), 1.0 / shape_from_milli(shape_milli)),
+        ),
     }
 }
 
@@ -171,7 +171,7 @@ fn from_secs(seconds: f64) -> Span {
     Span::nanos((seconds * 1e9) as u64)
 }
 
-fn sigma(median: Span, p99: Span) -> f64 {
+fn lognormal_sigma(median: Span, p99: Span) -> f64 {
     if median.is_zero() { 0.0 } else { (libm::log(p99.as_secs_f64() / median.as_secs_f64()) / Z99).max(0.0) }
 }
 
@@ -180,7 +180,7 @@ fn normal_cdf(z: f64) -> f64 {
 }
 
 /// Returns the probability that the service time exceeds `x` seconds.
-fn beyond(dist: Dist, x: f64) -> f64 {
+fn survival(dist: Dist, x: f64) -> f64 {
     match dist {
         Dist::Fixed(span) => f64::from(u8::from(span.as_secs_f64() > x)),
         Dist::Uniform { low, high } => {
@@ -198,7 +198,7 @@ fn beyond(dist: Dist, x: f64) -> f64 {
             if x < base || mean <= 0.0 { f64::from(u8::from(x < base)) } else { libm::exp(-(x - base) / mean) }
         }
         Dist::LogNormal { median, p99 } => {
-            let sigma = sigma(median, p99);
+            let sigma = lognormal_sigma(median, p99);
             if sigma <= 0.0 || x <= 0.0 {
                 return f64::from(u8::from(median.as_secs_f64() > x));
             }
@@ -208,13 +208,13 @@ fn beyond(dist: Dist, x: f64) -> f64 {
             if x <= 0.0 || scale.is_zero() {
                 return f64::from(u8::from(!scale.is_zero()));
             }
-            libm::exp(-libm::pow(x / scale.as_secs_f64(), shape(shape_milli)))
+            libm::exp(-libm::pow(x / scale.as_secs_f64(), shape_from_milli(shape_milli)))
         }
     }
 }
 
 /// Returns E(S - x)+ for service time S: the integral of P(S > u) from `x` to infinity, in seconds.
-fn rest(dist: Dist, x: f64) -> f64 {
+fn expected_excess(dist: Dist, x: f64) -> f64 {
     match dist {
         Dist::Fixed(span) => (span.as_secs_f64() - x).max(0.0),
         Dist::Uniform { low, high } => {
@@ -232,7 +232,7 @@ fn rest(dist: Dist, x: f64) -> f64 {
             if x < base || mean <= 0.0 { (base + mean - x).max(0.0) } else { mean * libm::exp(-(x - base) / mean) }
         }
         Dist::LogNormal { median, p99 } => {
-            let (sigma, middle) = (sigma(median, p99), median.as_secs_f64());
+            let (sigma, middle) = (lognormal_sigma(median, p99), median.as_secs_f64());
             if sigma <= 0.0 {
                 return (middle - x).max(0.0);
             }
@@ -243,26 +243,26 @@ fn rest(dist: Dist, x: f64) -> f64 {
             let z = (libm::log(middle) - libm::log(x)) / sigma;
             (mean * normal_cdf(z + sigma) - x * normal_cdf(z)).max(0.0)
         }
-        Dist::Weibull { .. } => by_simpson(dist, x),
+        Dist::Weibull { .. } => expected_excess_by_simpson(dist, x),
     }
 }
 
-/// Integrates `beyond` from `x` to the longest service time with Simpson's rule. The grid is quadratic, because the
+/// Integrates `survival` from `x` to the longest service time with Simpson's rule. The grid is quadratic, because the
 /// distribution is steepest at the start.
-fn by_simpson(dist: Dist, x: f64) -> f64 {
-    const STEPS: u32 = 400;
-    let length = longest(dist).as_secs_f64() - x;
+fn expected_excess_by_simpson(dist: Dist, x: f64) -> f64 {
+    const SIMPSON_STEPS: u32 = 400;
+    let length = truncation_point(dist).as_secs_f64() - x;
     if length <= 0.0 {
         return 0.0;
     }
     let at = |step: f64| {
-        let share = step / f64::from(STEPS);
-        beyond(dist, x + length * share * share) * 2.0 * share * length / f64::from(STEPS)
+        let share = step / f64::from(SIMPSON_STEPS);
+        survival(dist, x + length * share * share) * 2.0 * share * length / f64::from(SIMPSON_STEPS)
     };
-    (0..STEPS).map(f64::from).map(|i| (at(i) + 4.0 * at(i + 0.5) + at(i + 1.0)) / 6.0).sum()
+    (0..SIMPSON_STEPS).map(f64::from).map(|i| (at(i) + 4.0 * at(i + 0.5) + at(i + 1.0)) / 6.0).sum()
 }
 
-fn shape(milli: u32) -> f64 {
+fn shape_from_milli(milli: u32) -> f64 {
     f64::from(milli.max(1)) / 1000.0
 }
 
@@ -270,7 +270,7 @@ fn shape(milli: u32) -> f64 {
 mod tests {
     use super::*;
 
-    const LAWS: [Dist; 5] = [
+    const DISTRIBUTIONS: [Dist; 5] = [
         Dist::Fixed(Span::millis(5)),
         Dist::Uniform { low: Span::millis(2), high: Span::millis(9) },
         Dist::Exponential { base: Span::millis(1), mean: Span::millis(4) },
@@ -279,39 +279,39 @@ mod tests {
     ];
 
     #[test]
-    fn what_is_under_way_integrates_the_share_that_takes_longer() {
-        for law in LAWS {
+    fn expected_excess_is_the_integral_of_the_survival_function() {
+        for law in DISTRIBUTIONS {
             let (step, mut sum) = (1e-5, 0.0);
             for i in 0..5_000 {
-                sum += beyond(law, 1e-3 + (f64::from(i) + 0.5) * step) * step;
+                sum += survival(law, 1e-3 + (f64::from(i) + 0.5) * step) * step;
             }
-            let exact = rest(law, 1e-3) - rest(law, 1e-3 + 5_000.0 * step);
+            let exact = expected_excess(law, 1e-3) - expected_excess(law, 1e-3 + 5_000.0 * step);
             assert!((sum - exact).abs() < 2e-6, "{law:?}: {sum} for {exact}");
         }
     }
 
     #[test]
-    fn nobody_waits_longer_than_the_time_out() {
+    fn no_request_stays_in_flight_longer_than_the_timeout() {
         let law = Dist::LogNormal { median: Span::millis(50), p99: Span::secs(3) };
         let time = ServiceTime::new(law, true, Span::secs(1));
-        assert_eq!(time.longest(), Span::secs(1));
-        assert!(time.too_long() > 0.01);
-        assert_eq!(time.under_way(Span::secs(1), Span::secs(9)), 0.0);
+        assert_eq!(time.max_in_flight(), Span::secs(1));
+        assert!(time.timeout_fraction() > 0.01);
+        assert_eq!(time.in_flight_integral(Span::secs(1), Span::secs(9)), 0.0);
         assert!(time.quantile(0.5) < Span::millis(51) && time.quantile(0.5) > Span::millis(49));
     }
 
     #[test]
     fn a_warming_pod_takes_twice_as_long() {
-        let time = ServiceTime::new(LAWS[0], false, Span::secs(1));
-        assert_eq!((time.longest(), time.typical()), (Span::millis(10), Span::millis(10)));
-        assert!((time.under_way(Span::ZERO, Span::secs(1)) - 0.01).abs() < 1e-12);
+        let time = ServiceTime::new(DISTRIBUTIONS[0], false, Span::secs(1));
+        assert_eq!((time.max_in_flight(), time.median()), (Span::millis(10), Span::millis(10)));
+        assert!((time.in_flight_integral(Span::ZERO, Span::secs(1)) - 0.01).abs() < 1e-12);
     }
 
     #[test]
-    fn the_last_answer_comes_later_the_more_are_under_way() {
-        let time = ServiceTime::new(LAWS[2], true, Span::secs(1));
-        let at = |rate| time.last_answer(rate, 0.5);
+    fn the_last_response_comes_later_with_more_requests_in_flight() {
+        let time = ServiceTime::new(DISTRIBUTIONS[2], true, Span::secs(1));
+        let at = |rate| time.time_to_last_response(rate, 0.5);
         assert_eq!(at(0.0), Span::ZERO);
-        assert!(at(1_000.0) < at(100_000.0) && at(100_000.0) < time.longest());
+        assert!(at(1_000.0) < at(100_000.0) && at(100_000.0) < time.max_in_flight());
     }
 }

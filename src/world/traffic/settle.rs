@@ -7,9 +7,9 @@
 use std::sync::Arc;
 
 use super::backends::Backends;
-use super::crowd::Shares;
-use super::exposure::{Peril, order};
-use super::groups::{Client, Group, Manner, Share};
+use super::even_shares::Shares;
+use super::exposure::{LossRisk, risk_sort_key};
+use super::groups::{Client, ClientGroup, RequestShare, SimulationMode};
 use super::ledger::Ledger;
 use super::service_time::ServiceTimes;
 use super::target_classes::ClassSnapshot;
@@ -23,7 +23,7 @@ use crate::world::spec::Connections;
 
 /// A batch of requests whose send times are spread between `from` and `to`.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Flow {
+pub(super) struct RequestBatch {
     pub(super) from: Time,
     pub(super) to: Time,
     pub(super) count: u64,
@@ -39,8 +39,8 @@ pub(super) struct Flow {
 
 /// The requests of a past interval that are counted as answered but may still be in flight.
 #[derive(Clone, Debug)]
-pub(super) struct Past {
-    pub(super) flow: Flow,
+pub(super) struct PastInterval {
+    pub(super) flow: RequestBatch,
     /// How the requests were distributed over pods.
     pub(super) shares: Shares,
     /// The classes of load balancer targets that `shares` refers to.
@@ -52,88 +52,101 @@ pub(super) struct Past {
 }
 
 /// The random streams used to settle one interval.
-struct Luck {
+struct IntervalRngs {
     outcomes: Draw,
     connections: Draw,
     /// If set, the upcoming change affects only the clients on this node.
     at: Option<NodeId>,
 }
 
-impl Group {
+impl ClientGroup {
     /// Assigns outcomes to all requests sent up to now. If `at` is set, the upcoming change affects only that node's
     /// clients.
-    pub(super) fn settle(&mut self, at: Option<NodeId>, backends: &Backends, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
+    pub(super) fn settle_requests(
+        &mut self,
+        at: Option<NodeId>,
+        backends: &Backends,
+        ledger: &mut Ledger,
+        ctx: &mut Ctx<'_>,
+    ) {
         let (from, to) = (self.settled, ctx.now);
         if to <= from {
             return;
         }
-        self.stand(backends, ctx);
+        self.open_initial_connections(backends, ctx);
         self.settled = to;
-        self.forget(to);
-        if self.clients.is_empty() || self.manner == Manner::Streams {
+        self.prune_past_intervals(to);
+        if self.clients.is_empty() || self.manner == SimulationMode::Streams {
             return;
         }
         let tries = ctx.spec.groups[self.id].retries;
-        let mut fresh = Flow { from, to, count: 0, mean: 0.0, tries, repeat: false, busy: backends.works };
-        if self.manner == Manner::Calls {
+        let mut fresh = RequestBatch { from, to, count: 0, mean: 0.0, tries, repeat: false, busy: backends.works };
+        if self.manner == SimulationMode::Calls {
             // Individually simulated requests get their outcomes from events, so only record their distribution over
             // pods.
-            return self.keep(fresh);
+            return self.record_answered(fresh);
         }
         self.interval += 1;
-        let mut luck = Luck {
+        let mut luck = IntervalRngs {
             outcomes: ctx.draw(Purpose::Outcomes, self.name, self.interval),
             connections: ctx.draw(Purpose::Connections, self.name, self.interval),
             at,
         };
         let mut arrivals = ctx.draw(Purpose::Arrivals, self.name, self.interval);
-        fresh.count = self.clock.count(ctx.spec.groups[self.id].arrivals, from, to, &mut arrivals);
-        fresh.mean = self.clock.mean(from, to);
+        fresh.count = self.clock.sample_count(ctx.spec.groups[self.id].arrivals, from, to, &mut arrivals);
+        fresh.mean = self.clock.expected_count(from, to);
         ledger.sent += fresh.count;
         ledger.attempts += fresh.count;
-        self.serve(fresh, &mut luck, backends, ledger, ctx);
-        while let Some(flow) = self.due_retry(from, to, &mut luck) {
+        self.settle_batch(fresh, &mut luck, backends, ledger, ctx);
+        while let Some(flow) = self.take_due_retries(from, to, &mut luck) {
             ledger.attempts += if flow.repeat { 0 } else { flow.count };
             ledger.in_flight -= flow.count;
-            self.serve(flow, &mut luck, backends, ledger, ctx);
+            self.settle_batch(flow, &mut luck, backends, ledger, ctx);
         }
     }
 
     /// Removes and returns the next batch of retries that is due before `to`, splitting a batch if necessary.
-    fn due_retry(&mut self, from: Time, to: Time, luck: &mut Luck) -> Option<Flow> {
+    fn take_due_retries(&mut self, from: Time, to: Time, luck: &mut IntervalRngs) -> Option<RequestBatch> {
         let place = self.retries.iter().position(|flow| flow.from < to)?;
         let whole = self.retries[place];
         if whole.to <= to {
             self.retries.remove(place);
-            return Some(Flow { from: whole.from.max(from), to: whole.to.max(from), ..whole });
+            return Some(RequestBatch { from: whole.from.max(from), to: whole.to.max(from), ..whole });
         }
         let share = to.since(whole.from).as_secs_f64() / whole.to.since(whole.from).as_secs_f64();
         let count = luck.outcomes.binomial(whole.count, share);
         let mean = whole.mean * share;
-        self.retries[place] = Flow { from: to, count: whole.count - count, mean: whole.mean - mean, ..whole };
-        Some(Flow { from: whole.from.max(from), to, count, mean, ..whole })
+        self.retries[place] = RequestBatch { from: to, count: whole.count - count, mean: whole.mean - mean, ..whole };
+        Some(RequestBatch { from: whole.from.max(from), to, count, mean, ..whole })
     }
 
     /// Splits a batch of requests into lost, abandoned and answered, and updates the ledger.
-    fn serve(&mut self, flow: Flow, luck: &mut Luck, backends: &Backends, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
+    fn settle_batch(
+        &mut self,
+        flow: RequestBatch,
+        luck: &mut IntervalRngs,
+        backends: &Backends,
+        ledger: &mut Ledger,
+        ctx: &mut Ctx<'_>,
+    ) {
         let lost = match ctx.spec.groups[self.id].connections {
-            Connections::New if self.tally.is_safe() => Vec::new(),
-            Connections::New => self.serve_new(&flow, luck, backends),
-            Connections::KeptAlive { .. } | Connections::LastUsed => self.serve_kept(&flow, luck, backends, ctx),
+            Connections::New if self.tally.never_fails() => Vec::new(),
+            Connections::New => self.new_connection_losses(&flow, luck, backends),
+            Connections::KeptAlive { .. } | Connections::LastUsed => self.keep_alive_losses(&flow, luck, backends, ctx),
             Connections::Stream { .. } => Vec::new(),
         };
-        let mut rest = Flow { busy: backends.works, ..flow };
+        let mut rest = RequestBatch { busy: backends.works, ..flow };
         for (peril, count, mean) in lost {
             rest.count -= count;
             rest.mean -= mean;
-            self.fail(peril, Flow { count, mean, ..flow }, ledger, ctx);
+            self.retry_or_lose(peril, RequestBatch { count, mean, ..flow }, ledger, ctx);
         }
-        for (peril, count, mean) in self.split_beyond((rest.count, rest.mean), &mut luck.outcomes) {
+        for (peril, count, mean) in self.sample_downstream_losses((rest.count, rest.mean), &mut luck.outcomes) {
             rest.count -= count;
             rest.mean -= mean;
-            self.fail(peril, Flow { count, mean, ..flow }, ledger, ctx);
+            self.retry_or_lose(peril, RequestBatch { count, mean, ..flow }, ledger, ctx);
         }
-        let too_long = self.too_long(backends, ctx);
+        let too_long = self.timeout_fraction(backends, ctx);
         if too_long > 0.0 {
             let given_up = luck.outcomes.binomial(rest.count, too_long);
             ledger.abandoned += given_up;
@@ -141,26 +154,32 @@ impl Group {
             rest.mean *= 1.0 - too_long;
         }
         ledger.ok += rest.count;
-        self.keep(rest);
+        self.record_answered(rest);
     }
 
     #[inline(never)]
-    fn serve_new(&mut self, flow: &Flow, luck: &mut Luck, backends: &Backends) -> Vec<(Peril, u64, f64)> {
+    fn new_connection_losses(
+        &mut self,
+        flow: &RequestBatch,
+        luck: &mut IntervalRngs,
+        backends: &Backends,
+    ) -> Vec<(LossRisk, u64, f64)> {
         let weight = 1.0 / self.clients.len() as f64;
         let seconds = flow.to.since(flow.from).as_secs_f64();
-        let mut classes: Vec<(Peril, f64)> = self.tally.bad().map(|(peril, part)| (peril, part * weight)).collect();
-        for seat in self.tally.restless() {
-            let Ok(place) = self.place_of(seat) else { continue };
+        let mut classes: Vec<(LossRisk, f64)> =
+            self.tally.failure_probabilities().map(|(peril, part)| (peril, part * weight)).collect();
+        for seat in self.tally.unstable_clients() {
+            let Ok(place) = self.find_client(seat) else { continue };
             let client = &mut self.clients[place];
             // Conntrack entries created during this interval already affect it.
-            client.leave_stale(flow, flow.mean * weight, seconds);
-            let picks = client.picks_between(flow.from, flow.to, backends);
+            client.record_stale_conntrack(flow, flow.mean * weight, seconds);
+            let picks = client.outcomes_between(flow.from, flow.to, backends);
             classes.extend(picks.bad.iter().map(|(peril, part)| (*peril, part * weight)));
         }
         if flow.count == 0 {
-            return unlucky(&classes, flow.mean);
+            return expected_losses_only(&classes, flow.mean);
         }
-        classes.sort_by_key(|(peril, _)| order(peril));
+        classes.sort_by_key(|(peril, _)| risk_sort_key(peril));
         classes.dedup_by(|later, first| {
             let same = later.0 == first.0;
             if same {
@@ -168,7 +187,7 @@ impl Group {
             }
             same
         });
-        let good = self.tally.hopes();
+        let good = self.tally.any_can_connect();
         let (mut left, mut share) = (flow.count, 1.0);
         let last = classes.len();
         let split = classes.into_iter().enumerate().map(|(place, (peril, part))| {
@@ -181,33 +200,33 @@ impl Group {
     }
 
     #[inline(never)]
-    fn serve_kept(
+    fn keep_alive_losses(
         &mut self,
-        flow: &Flow,
-        luck: &mut Luck,
+        flow: &RequestBatch,
+        luck: &mut IntervalRngs,
         backends: &Backends,
         ctx: &Ctx<'_>,
-    ) -> Vec<(Peril, u64, f64)> {
+    ) -> Vec<(LossRisk, u64, f64)> {
         let all = self.clients.len();
         let seconds = flow.to.since(flow.from).as_secs_f64();
         let idempotent = ctx.spec.groups[self.id].idempotent;
         self.sent = (self.sent.0 + flow.count, self.sent.1 + flow.mean);
         let (mut left, mut others) = (flow.count, all);
         let mut lost = Vec::new();
-        if self.tally.is_at_rest() {
+        if self.tally.is_stable() {
             return lost;
         }
-        let mut seats = self.tally.restless();
-        seats.extend(self.tally.refilling(luck.at));
+        let mut seats = self.tally.unstable_clients();
+        seats.extend(self.tally.refilling_clients(luck.at));
         seats.sort_unstable();
         for seat in seats.iter().copied() {
-            let Ok(place) = self.place_of(seat) else { continue };
+            let Ok(place) = self.find_client(seat) else { continue };
             let client = &mut self.clients[place];
-            if client.pool.is_plain(backends) {
+            if client.pool.is_stable(backends) {
                 continue;
             }
-            let (sent, mean) = if client.refills() {
-                let (count, mean) = client.since_mark(self.sent);
+            let (sent, mean) = if client.is_refilling_pool() {
+                let (count, mean) = client.take_new_requests(self.sent);
                 (luck.outcomes.binomial(count, 1.0 / all as f64), mean / all as f64)
             } else {
                 let sent = luck.outcomes.binomial(left, 1.0 / others as f64);
@@ -215,8 +234,8 @@ impl Group {
                 (sent, flow.mean / all as f64)
             };
             let astray =
-                (!client.stale.is_empty()).then(|| client.picks_between(flow.from, flow.to, backends).into_owned());
-            let used = client.pool.take(
+                (!client.stale.is_empty()).then(|| client.outcomes_between(flow.from, flow.to, backends).into_owned());
+            let used = client.pool.send_requests(
                 (sent, mean),
                 astray.as_ref().unwrap_or(&client.picks),
                 backends,
@@ -224,25 +243,36 @@ impl Group {
                 &mut luck.connections,
             );
             lost.extend(used.lost);
-            client.leave_stale(flow, used.tries, seconds);
-            self.count(place, backends, ctx);
+            client.record_stale_conntrack(flow, used.tries, seconds);
+            self.recount_client(place, backends, ctx);
         }
         if !seats.is_empty() {
-            self.share_out(backends);
+            self.update_shares(backends);
         }
         lost
     }
 
     /// Handles failed attempts: schedules a retry if any are left, and otherwise counts the requests as lost.
-    pub(super) fn fail(&mut self, peril: Peril, flow: Flow, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
+    pub(super) fn retry_or_lose(
+        &mut self,
+        peril: LossRisk,
+        flow: RequestBatch,
+        ledger: &mut Ledger,
+        ctx: &mut Ctx<'_>,
+    ) {
         let (spec, (pod, loss)) = (&ctx.spec.groups[self.id], peril);
         if flow.tries > 0 {
-            let wait = notice_after(loss, spec.timeout) + spec.retry_backoff;
+            let wait = failure_detection_delay(loss, spec.timeout) + spec.retry_backoff;
             ledger.in_flight += flow.count;
-            let again =
-                Flow { from: flow.from + wait, to: flow.to + wait, tries: flow.tries - 1, repeat: false, ..flow };
+            let again = RequestBatch {
+                from: flow.from + wait,
+                to: flow.to + wait,
+                tries: flow.tries - 1,
+                repeat: false,
+                ..flow
+            };
             // Failures from the same interval are retried as one batch, whatever their cause.
-            let together = |flow: &&mut Flow| {
+            let together = |flow: &&mut RequestBatch| {
                 (flow.from, flow.to, flow.tries, flow.repeat) == (again.from, again.to, again.tries, again.repeat)
             };
             match self.retries.iter_mut().find(together) {
@@ -260,10 +290,10 @@ impl Group {
     }
 
     /// Records an answered batch of requests, which stays in `past` while any of them may be in flight.
-    fn keep(&mut self, flow: Flow) {
+    fn record_answered(&mut self, flow: RequestBatch) {
         self.is_past_unordered |= self.past.back().is_some_and(|last| last.flow.to > flow.to);
         let classes = self.classes.clone();
-        self.past.push_back(Past {
+        self.past.push_back(PastInterval {
             flow,
             shares: self.shares.clone(),
             classes,
@@ -271,9 +301,9 @@ impl Group {
             left: 1.0,
         });
     }
-    fn forget(&mut self, now: Time) {
+    fn prune_past_intervals(&mut self, now: Time) {
         let reach = self.reach;
-        let is_over = |past: &Past| past.flow.to + reach <= now;
+        let is_over = |past: &PastInterval| past.flow.to + reach <= now;
         while self.past.front().is_some_and(is_over) {
             self.past.pop_front();
         }
@@ -282,48 +312,52 @@ impl Group {
             self.is_past_unordered = !self.past.iter().is_sorted_by_key(|past| past.flow.to);
         }
         if !self.crowds.is_empty() {
-            self.forget_stays(now);
+            self.prune_endpoint_history(now);
         }
     }
     /// Returns the latency distributions of this group's requests to a backend pod, including the front tier.
-    pub(super) fn whole_times(&self, pod: PodId, backends: &Backends, ctx: &Ctx<'_>) -> ServiceTimes {
-        self.service_times(pod, backends, ctx).delayed(self.head(ctx))
+    pub(super) fn end_to_end_times(&self, pod: PodId, backends: &Backends, ctx: &Ctx<'_>) -> ServiceTimes {
+        self.service_times(pod, backends, ctx).delayed(self.front_tier_latency(ctx))
     }
     /// Returns the pod's service time distributions, truncated at this group's timeout.
     pub(super) fn service_times(&self, pod: PodId, backends: &Backends, ctx: &Ctx<'_>) -> ServiceTimes {
-        let (warm, slower) = (backends.pods[pod].is_warm(), backends.sort(pod).slower);
-        ServiceTimes::new(&ctx.spec.apps[self.end()], warm, ctx.spec.groups[self.id].timeout).slowed(slower)
+        let (warm, slower) = (backends.pods[pod].is_warm(), backends.serving_profile(pod).slower);
+        ServiceTimes::new(&ctx.spec.apps[self.backend_workload()], warm, ctx.spec.groups[self.id].timeout)
+            .slowed(slower)
     }
     /// Returns the fraction of served requests that exceed the client's timeout.
-    fn too_long(&self, backends: &Backends, ctx: &Ctx<'_>) -> f64 {
+    fn timeout_fraction(&self, backends: &Backends, ctx: &Ctx<'_>) -> f64 {
         let given_up = self.given_up[usize::from(backends.works)];
-        let of = |share: &Share| match backends.sort(share.pod).slower {
+        let of = |share: &RequestShare| match backends.serving_profile(share.pod).slower {
             1 => share.part * given_up[usize::from(backends.pods[share.pod].is_warm())],
-            _ => share.part * self.whole_times(share.pod, backends, ctx).when(backends.works).too_long(),
+            _ => {
+                share.part
+                    * self.end_to_end_times(share.pod, backends, ctx).for_contention(backends.works).timeout_fraction()
+            }
         };
         match &self.shares {
             Shares::Listed(shares) if shares.is_empty() => 0.0,
             // Fast path: all pods run at full speed, and their shares sum to 1.
             Shares::Listed(_) | Shares::Even(_) if !backends.slowed && !backends.paced => given_up[usize::from(true)],
             Shares::Listed(shares) => shares.iter().map(of).sum::<f64>().min(1.0),
-            Shares::Even(_) => self.shares_now().iter().map(of).sum::<f64>().min(1.0),
+            Shares::Even(_) => self.current_shares().iter().map(of).sum::<f64>().min(1.0),
         }
     }
 }
 
 impl Client {
     /// Records the stale conntrack entries left by `tries` connection attempts made over `seconds`.
-    fn leave_stale(&mut self, flow: &Flow, tries: f64, seconds: f64) {
+    fn record_stale_conntrack(&mut self, flow: &RequestBatch, tries: f64, seconds: f64) {
         if self.seat.node().is_none() || seconds <= 0.0 {
             return;
         }
-        self.stale.add(flow.from, flow.to, tries / seconds, &self.holes);
+        self.stale.record_attempts(flow.from, flow.to, tries / seconds, &self.holes);
     }
 }
 
 /// Returns the expected losses of an interval with no actual requests. They are grouped by cause only, since no pod is
 /// reported.
-fn unlucky(classes: &[(Peril, f64)], mean: f64) -> Vec<(Peril, u64, f64)> {
+fn expected_losses_only(classes: &[(LossRisk, f64)], mean: f64) -> Vec<(LossRisk, u64, f64)> {
     let mut sums = [0.0; Loss::ALL.len()];
     for ((_, loss), part) in classes {
         sums[*loss as usize] += part;
@@ -333,7 +367,7 @@ fn unlucky(classes: &[(Peril, f64)], mean: f64) -> Vec<(Peril, u64, f64)> {
 }
 
 /// Returns how long after an attempt the client notices that it failed.
-pub(super) fn notice_after(loss: Loss, timeout: Span) -> Span {
+pub(super) fn failure_detection_delay(loss: Loss, timeout: Span) -> Span {
     match loss {
         Loss::BlackHole | Loss::Overload => timeout,
         // DNS failures are immediate: the query gets SERVFAIL, or is refused because the DNS Service has no endpoints.

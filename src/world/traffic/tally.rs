@@ -5,25 +5,25 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::backends::{Answer, Backends};
-use super::connections::Slot;
-use super::exposure::{Peril, order};
-use super::flows::{Flow, Flows};
-use super::groups::{Client, Manner, Seat, Share};
-use super::target_classes::Via;
+use super::backends::{Backends, ConnectResponse};
+use super::connections::ConnectionHealth;
+use super::exposure::{LossRisk, risk_sort_key};
+use super::flows::{PackedShare, ShareMultiset};
+use super::groups::{Client, ClientLocation, RequestShare, SimulationMode};
+use super::target_classes::EntryTarget;
 use crate::base::Time;
 use crate::world::ids::NodeId;
 use crate::world::messages::fact::Loss;
 
-/// One client's contribution to its group's `Tally`.
+/// One client's contribution to its group's `OutcomeTotals`.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct Part {
+pub(super) struct ClientContribution {
     /// The distribution of the client's answered requests over pods, sorted.
-    flows: Vec<Flow>,
+    flows: Vec<PackedShare>,
     /// The failure probabilities of the client's new connections. Empty if `restless` is set.
-    bad: Vec<(Peril, f64)>,
+    bad: Vec<(LossRisk, f64)>,
     /// The ways in which the client's requests can be lost.
-    perils: Vec<Peril>,
+    perils: Vec<LossRisk>,
     /// Whether all of the client's requests fail.
     fails: bool,
     /// Whether any of the client's new connections can succeed.
@@ -38,32 +38,38 @@ pub(super) struct Part {
 
 /// The summed outcome probabilities and loss risks of all clients in a group.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Tally {
-    flows: Flows,
-    bad: BTreeMap<(Peril, u64), u64>,
-    perils: BTreeMap<Peril, u64>,
+pub(super) struct OutcomeTotals {
+    flows: ShareMultiset,
+    bad: BTreeMap<(LossRisk, u64), u64>,
+    perils: BTreeMap<LossRisk, u64>,
     failing: usize,
     hopeful: usize,
-    restless: BTreeSet<Seat>,
-    refilling: BTreeSet<Seat>,
+    restless: BTreeSet<ClientLocation>,
+    refilling: BTreeSet<ClientLocation>,
 }
 
-impl Part {
+impl ClientContribution {
     /// Computes a client's contribution from its current state.
-    pub(super) fn of(client: &Client, manner: Manner, idempotent: bool, now: Time, backends: &Backends) -> Part {
-        let holes = |((pod, loss), _): &(Peril, f64)| pod.is_some() && *loss == Loss::BlackHole;
+    pub(super) fn of(
+        client: &Client,
+        manner: SimulationMode,
+        idempotent: bool,
+        now: Time,
+        backends: &Backends,
+    ) -> ClientContribution {
+        let holes = |((pod, loss), _): &(LossRisk, f64)| pod.is_some() && *loss == Loss::BlackHole;
         let from_node = client.seat.node().is_some();
         let has_stale = !client.stale.is_empty();
         let leaves = from_node && client.picks.bad.iter().any(holes);
-        let streams = manner == Manner::Streams;
-        let moves = !streams && !client.pool.is_plain(backends);
+        let streams = manner == SimulationMode::Streams;
+        let moves = !streams && !client.pool.is_stable(backends);
         let safe = client.picks.bad.is_empty() && !has_stale && !client.pool.has_broken(backends);
         let refills = moves && safe;
         let restless = has_stale || leaves || moves && !safe;
-        Part {
-            flows: flows(client, backends),
+        ClientContribution {
+            flows: client_shares(client, backends),
             bad: if restless || safe { Vec::new() } else { client.picks.bad.clone() },
-            perils: perils(client, streams, idempotent, now, backends),
+            perils: client_loss_risks(client, streams, idempotent, now, backends),
             fails: client.picks.good.is_empty() && !client.pool.has_live(backends),
             hopes: !client.picks.good.is_empty(),
             restless: restless && !streams,
@@ -73,63 +79,74 @@ impl Part {
 }
 
 /// Returns the distribution of a client's answered requests over pods, sorted.
-fn flows(client: &Client, backends: &Backends) -> Vec<Flow> {
-    let target = |via: Option<NodeId>| via.filter(|_| client.seat == Seat::Outside).map_or(Via::Direct, Via::Node);
-    let picked = client.pool.picked();
+fn client_shares(client: &Client, backends: &Backends) -> Vec<PackedShare> {
+    let target = |via: Option<NodeId>| {
+        via.filter(|_| client.seat == ClientLocation::Outside).map_or(EntryTarget::Direct, EntryTarget::Node)
+    };
+    let picked = client.pool.new_connection_fraction();
     let new = if picked > 0.0 { client.picks.good.len() } else { 0 };
-    let mut flows: Vec<Flow> = Vec::with_capacity(new + client.pool.open.len());
+    let mut flows: Vec<PackedShare> = Vec::with_capacity(new + client.pool.open.len());
     if picked > 0.0 {
-        for (via, paths) in client.picks.good_by_via() {
-            flows.extend(paths.iter().map(|(path, part)| Flow::new(via, path.pod, part * picked)));
+        for (via, paths) in client.picks.successes_by_class() {
+            flows.extend(paths.iter().map(|(path, part)| PackedShare::new(via, path.pod, part * picked)));
         }
     }
-    let answered = client.pool.parts().filter(|(open, _)| matches!(open.slot(backends), Slot::Live | Slot::Told));
-    answered.for_each(|(open, part)| flows.push(Flow::new(target(open.path.via), open.path.pod, part)));
+    let answered = client
+        .pool
+        .request_fractions()
+        .filter(|(open, _)| matches!(open.health(backends), ConnectionHealth::Live | ConnectionHealth::Told));
+    answered.for_each(|(open, part)| flows.push(PackedShare::new(target(open.path.via), open.path.pod, part)));
     flows.sort_unstable();
     flows
 }
 
 /// Returns the ways in which a client's request, stream or next connection attempt can be lost.
-fn perils(client: &Client, streams: bool, idempotent: bool, now: Time, backends: &Backends) -> Vec<Peril> {
+fn client_loss_risks(
+    client: &Client,
+    streams: bool,
+    idempotent: bool,
+    now: Time,
+    backends: &Backends,
+) -> Vec<LossRisk> {
     let mut perils = Vec::new();
     // A stream that fails to connect is opened on another pod, so it is at risk only if no pod is reachable.
     if !streams || client.picks.good.is_empty() {
         perils.extend(client.picks.bad.iter().map(|(peril, _)| *peril));
     }
     for open in &client.pool.open {
-        match open.slot(backends) {
-            Slot::Live | Slot::Told => {}
-            Slot::Dead => perils.push((Some(open.path.pod), Loss::BlackHole)),
-            Slot::Broken if idempotent => {}
-            Slot::Broken => perils.push((Some(open.path.pod), Loss::Reset)),
+        match open.health(backends) {
+            ConnectionHealth::Live | ConnectionHealth::Told => {}
+            ConnectionHealth::Dead => perils.push((Some(open.path.pod), Loss::BlackHole)),
+            ConnectionHealth::Broken if idempotent => {}
+            ConnectionHealth::Broken => perils.push((Some(open.path.pod), Loss::Reset)),
         }
     }
     if streams || perils.is_empty() && client.stale.is_empty() {
         return perils;
     }
-    for pod in client.stale.met(now) {
-        match backends.answer(client.seat.node(), pod) {
-            Answer::Serves => {}
-            Answer::Refuses => perils.push((Some(pod), Loss::Refused)),
-            Answer::Silent => perils.push((Some(pod), Loss::BlackHole)),
+    for pod in client.stale.misroute_targets(now) {
+        match backends.connect_response(client.seat.node(), pod) {
+            ConnectResponse::Serves => {}
+            ConnectResponse::Refuses => perils.push((Some(pod), Loss::Refused)),
+            ConnectResponse::Silent => perils.push((Some(pod), Loss::BlackHole)),
         }
     }
     // Each source is already sorted, and the stable sort is fast on sorted runs.
-    perils.sort_by_key(order);
+    perils.sort_by_key(risk_sort_key);
     perils.dedup();
     perils
 }
 
-impl Tally {
+impl OutcomeTotals {
     /// Replaces one client's contribution.
-    pub(super) fn replace(&mut self, seat: Seat, old: &Part, new: &Part) {
+    pub(super) fn replace(&mut self, seat: ClientLocation, old: &ClientContribution, new: &ClientContribution) {
         if old != new {
             self.flows.replace(&old.flows, &new.flows);
             self.subtract(seat, old);
             self.add(seat, new);
         }
     }
-    fn add(&mut self, seat: Seat, part: &Part) {
+    fn add(&mut self, seat: ClientLocation, part: &ClientContribution) {
         for (peril, share) in &part.bad {
             *self.bad.entry((*peril, share.to_bits())).or_default() += 1;
         }
@@ -146,16 +163,16 @@ impl Tally {
         }
     }
     /// Removes a client's contribution.
-    pub(super) fn remove(&mut self, seat: Seat, part: &Part) {
+    pub(super) fn remove(&mut self, seat: ClientLocation, part: &ClientContribution) {
         self.flows.replace(&part.flows, &[]);
         self.subtract(seat, part);
     }
-    fn subtract(&mut self, seat: Seat, part: &Part) {
+    fn subtract(&mut self, seat: ClientLocation, part: &ClientContribution) {
         for (peril, share) in &part.bad {
-            take(&mut self.bad, &(*peril, share.to_bits()));
+            decrement(&mut self.bad, &(*peril, share.to_bits()));
         }
         for peril in &part.perils {
-            take(&mut self.perils, peril);
+            decrement(&mut self.perils, peril);
         }
         self.failing -= usize::from(part.fails);
         self.hopeful -= usize::from(part.hopes);
@@ -168,33 +185,33 @@ impl Tally {
     }
 
     /// Whether no client's state can change as a result of sending requests.
-    pub(super) fn is_at_rest(&self) -> bool {
+    pub(super) fn is_stable(&self) -> bool {
         self.restless.is_empty() && self.refilling.is_empty()
     }
     /// Whether no new connection can fail.
-    pub(super) fn is_safe(&self) -> bool {
+    pub(super) fn never_fails(&self) -> bool {
         self.bad.is_empty() && self.restless.is_empty()
     }
     /// Returns the clients that must be re-evaluated in every interval, sorted.
     #[inline]
-    pub(super) fn restless(&self) -> Vec<Seat> {
+    pub(super) fn unstable_clients(&self) -> Vec<ClientLocation> {
         if self.restless.is_empty() { Vec::new() } else { self.restless.iter().copied().collect() }
     }
     /// Returns the clients that are reopening connections and are affected by a change on node `at` (`None`: anywhere).
-    pub(super) fn refilling(&self, at: Option<NodeId>) -> Vec<Seat> {
-        let due = |seat: &Seat| seat.minds(at);
+    pub(super) fn refilling_clients(&self, at: Option<NodeId>) -> Vec<ClientLocation> {
+        let due = |seat: &ClientLocation| seat.is_affected_by(at);
         match at {
-            Some(node) if self.refilling.contains(&Seat::Node(node)) => vec![Seat::Node(node)],
-            Some(_) if matches!(self.refilling.first(), Some(Seat::Node(_))) => Vec::new(),
+            Some(node) if self.refilling.contains(&ClientLocation::Node(node)) => vec![ClientLocation::Node(node)],
+            Some(_) if matches!(self.refilling.first(), Some(ClientLocation::Node(_))) => Vec::new(),
             Some(_) | None => self.refilling.iter().copied().filter(due).collect(),
         }
     }
     /// Returns the connection failure probabilities, summed over all clients except the `restless` ones.
-    pub(super) fn bad(&self) -> impl Iterator<Item = (Peril, f64)> + '_ {
+    pub(super) fn failure_probabilities(&self) -> impl Iterator<Item = (LossRisk, f64)> + '_ {
         self.bad.iter().map(|((peril, share), count)| (*peril, f64::from_bits(*share) * *count as f64))
     }
     /// Returns the ways in which any client's request can be lost.
-    pub(super) fn perils(&self) -> Vec<Peril> {
+    pub(super) fn loss_risks(&self) -> Vec<LossRisk> {
         if self.perils.is_empty() { Vec::new() } else { self.perils.keys().copied().collect() }
     }
     /// Whether every request fails for all `clients` clients. Returns `false` if there are none.
@@ -202,16 +219,16 @@ impl Tally {
         clients > 0 && self.failing == clients
     }
     /// Whether any client's new connections can succeed.
-    pub(super) fn hopes(&self) -> bool {
+    pub(super) fn any_can_connect(&self) -> bool {
         self.hopeful > 0
     }
     /// Returns the distribution of answered requests by load balancer target and pod. The fractions sum to 1.
-    pub(super) fn shares(&mut self) -> Arc<[Share]> {
+    pub(super) fn shares(&mut self) -> Arc<[RequestShare]> {
         self.flows.shares()
     }
 }
 
-fn take<K: Ord>(counts: &mut BTreeMap<K, u64>, key: &K) {
+fn decrement<K: Ord>(counts: &mut BTreeMap<K, u64>, key: &K) {
     if let Some(count) = counts.get_mut(key) {
         *count -= 1;
         if *count == 0 {

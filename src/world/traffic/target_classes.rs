@@ -27,7 +27,7 @@ pub(super) enum Forwarding {
 
 /// The node targets that forward connections in one way.
 #[derive(Clone, Debug)]
-pub(super) struct Class {
+pub(super) struct TargetClass {
     pub(super) forwarding: Forwarding,
     pub(super) members: u32,
 }
@@ -37,13 +37,13 @@ pub(super) struct Class {
 pub(super) struct ClassSnapshot {
     pub(super) id: ClassId,
     pub(super) members: u32,
-    /// The entries of `Picks::good` that go through this class.
+    /// The entries of `ConnectOutcomes::good` that go through this class.
     pub(super) paths: Range<usize>,
 }
 
 /// The load balancer targets through which a share of the requests enters the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Via {
+pub(super) enum EntryTarget {
     /// No node target: the client is inside the cluster, or the target is the pod itself.
     Direct,
     /// One node, on keep-alive connections.
@@ -53,7 +53,7 @@ pub(super) enum Via {
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Membership {
+struct ClassMembership {
     /// `None` while the node is not a target.
     class: Option<ClassId>,
     /// The last time that all requests through the node were interrupted.
@@ -61,7 +61,7 @@ struct Membership {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Move {
+struct ClassChange {
     at: Time,
     node: NodeId,
     from: Option<ClassId>,
@@ -71,10 +71,10 @@ struct Move {
 #[derive(Clone, Debug)]
 pub(super) struct TargetClasses {
     targets: Vec<Target>,
-    classes: IdVec<ClassId, Class>,
-    nodes: IdVec<NodeId, Membership>,
+    classes: IdVec<ClassId, TargetClass>,
+    nodes: IdVec<NodeId, ClassMembership>,
     /// Recent changes of class, oldest first.
-    moves: VecDeque<Move>,
+    moves: VecDeque<ClassChange>,
     /// The longest time that a request through this load balancer stays in flight. Older moves are irrelevant.
     reach: Span,
 }
@@ -82,14 +82,14 @@ pub(super) struct TargetClasses {
 /// The classes that one node was in while requests that may still be in flight were sent.
 #[derive(Debug, Default)]
 pub(super) struct ClassHistory {
-    membership: Membership,
+    membership: ClassMembership,
     /// Newest first.
-    moves: Vec<Move>,
+    moves: Vec<ClassChange>,
 }
 
 impl ClassHistory {
     /// Returns the node's class at `sent`, or `None` if it carries no request sent then.
-    pub(super) fn at(&self, sent: Time) -> Option<ClassId> {
+    pub(super) fn class_at(&self, sent: Time) -> Option<ClassId> {
         let next_move = self.moves.iter().take_while(|change| change.at > sent).last();
         next_move.map_or(self.membership.class, |change| change.from).filter(|_| sent >= self.membership.interrupted)
     }
@@ -106,7 +106,7 @@ impl TargetClasses {
     }
 
     /// The active targets that are pods.
-    pub(super) fn pods(&self) -> impl Iterator<Item = PodId> + '_ {
+    pub(super) fn pod_targets(&self) -> impl Iterator<Item = PodId> + '_ {
         let nodes: usize = self.classes.iter().map(|class| class.members as usize).sum();
         let pod = |target: &Target| match *target {
             Target::Pod(pod) => Some(pod),
@@ -116,7 +116,7 @@ impl TargetClasses {
     }
 
     /// The classes that have members.
-    pub(super) fn classes(&self) -> impl Iterator<Item = (ClassId, &Class)> {
+    pub(super) fn classes(&self) -> impl Iterator<Item = (ClassId, &TargetClass)> {
         self.classes.entries().filter(|(_, class)| class.members > 0)
     }
 
@@ -127,10 +127,10 @@ impl TargetClasses {
 
     /// Applies `splice`, which resulted in the list `targets`. The caller must then classify each added node.
     pub(super) fn splice(&mut self, splice: &Splice, targets: &[Target], now: Time) {
-        let added = splice.added_of(targets).iter().copied();
+        let added = splice.added_targets(targets).iter().copied();
         for target in Vec::from_iter(self.targets.splice(splice.removed.clone(), added)) {
             if let Target::Node(node) = target {
-                self.move_to(node, None, now);
+                self.move_to_class(node, None, now);
             }
         }
     }
@@ -140,7 +140,7 @@ impl TargetClasses {
         let known = self.classes().find(|(_, class)| class.forwarding == forwarding).map(|(id, _)| id);
         let id = known.unwrap_or_else(|| {
             let (class, empty) =
-                (Class { forwarding, members: 0 }, self.classes.entries().find(|(_, it)| it.members == 0));
+                (TargetClass { forwarding, members: 0 }, self.classes.entries().find(|(_, it)| it.members == 0));
             match empty.map(|(id, _)| id) {
                 Some(id) => {
                     self.classes[id] = class;
@@ -149,11 +149,11 @@ impl TargetClasses {
                 None => self.classes.push(class),
             }
         });
-        self.move_to(node, Some(id), now);
+        self.move_to_class(node, Some(id), now);
     }
 
-    fn move_to(&mut self, node: NodeId, to: Option<ClassId>, now: Time) {
-        let from = std::mem::replace(&mut self.nodes.entry(node, Membership::default()).class, to);
+    fn move_to_class(&mut self, node: NodeId, to: Option<ClassId>, now: Time) {
+        let from = std::mem::replace(&mut self.nodes.entry(node, ClassMembership::default()).class, to);
         if from == to {
             return;
         }
@@ -162,16 +162,16 @@ impl TargetClasses {
         while self.moves.front().is_some_and(|change| change.at + self.reach <= now) {
             self.moves.pop_front();
         }
-        self.moves.push_back(Move { at: now, node, from });
+        self.moves.push_back(ClassChange { at: now, node, from });
     }
 
     /// Records that no request sent through the node before `now` is in flight any more.
     pub(super) fn set_interrupted(&mut self, node: NodeId, now: Time) {
-        self.nodes.entry(node, Membership::default()).interrupted = now;
+        self.nodes.entry(node, ClassMembership::default()).interrupted = now;
     }
 
     /// Returns the node's recent classes.
-    pub(super) fn history(&self, node: NodeId, now: Time) -> ClassHistory {
+    pub(super) fn class_history(&self, node: NodeId, now: Time) -> ClassHistory {
         let recent = self.moves.iter().rev().take_while(|change| change.at + self.reach > now);
         let moves = recent.filter(|change| change.node == node).copied().collect();
         ClassHistory { membership: self.nodes.get(node).copied().unwrap_or_default(), moves }
@@ -182,27 +182,30 @@ impl TargetClasses {
 mod tests {
     use super::*;
 
-    fn at(millis: u64) -> Time {
+    fn at_ms(millis: u64) -> Time {
         Time::ZERO + Span::millis(millis)
     }
 
     #[test]
-    fn a_node_s_earlier_classes_are_known_until_its_requests_are_interrupted() {
+    fn a_nodes_class_history_is_kept_until_its_requests_are_interrupted() {
         let (node, other) = (NodeId(0), NodeId(1));
         let to_pod = || Forwarding::To(vec![(PodId(7), 1.0)]);
         let mut classes = TargetClasses::new(Span::secs(1));
-        classes.splice(&Splice { removed: 0..0, added: 2 }, &[Target::Node(node), Target::Node(other)], at(0));
-        classes.classify(node, to_pod(), at(0));
-        classes.classify(other, to_pod(), at(0));
+        classes.splice(&Splice { removed: 0..0, added: 2 }, &[Target::Node(node), Target::Node(other)], at_ms(0));
+        classes.classify(node, to_pod(), at_ms(0));
+        classes.classify(other, to_pod(), at_ms(0));
         assert_eq!(classes.classes().map(|(_, class)| class.members).collect::<Vec<_>>(), [2]);
 
-        classes.classify(node, Forwarding::Fails(Loss::NoEndpoint), at(100));
-        classes.splice(&Splice { removed: 0..1, added: 0 }, &[Target::Node(other)], at(200));
-        let history = classes.history(node, at(300));
-        assert_eq!([99, 100, 200].map(|sent| history.at(at(sent))), [Some(ClassId(0)), Some(ClassId(1)), None]);
+        classes.classify(node, Forwarding::Fails(Loss::NoEndpoint), at_ms(100));
+        classes.splice(&Splice { removed: 0..1, added: 0 }, &[Target::Node(other)], at_ms(200));
+        let history = classes.class_history(node, at_ms(300));
+        assert_eq!(
+            [99, 100, 200].map(|sent| history.class_at(at_ms(sent))),
+            [Some(ClassId(0)), Some(ClassId(1)), None]
+        );
 
-        classes.set_interrupted(other, at(300));
-        let history = classes.history(other, at(400));
-        assert_eq!([299, 300].map(|sent| history.at(at(sent))), [None, Some(ClassId(0))]);
+        classes.set_interrupted(other, at_ms(300));
+        let history = classes.class_history(other, at_ms(400));
+        assert_eq!([299, 300].map(|sent| history.class_at(at_ms(sent))), [None, Some(ClassId(0))]);
     }
 }

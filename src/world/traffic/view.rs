@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::{Id, IdSet, IdVec, Shared, Span};
+use crate::base::{CopyOnWrite, Id, IdSet, IdVec, Span};
 use crate::engine::Dist;
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, GroupId, NodeId, PodId, SetId};
@@ -11,14 +11,14 @@ use crate::world::store::{Endpoint, Revision};
 
 /// The kube-proxy rules and ingress routes that client traffic passes through.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Views {
+pub(super) struct EndpointViews {
     /// Each workload's kube-proxy rules on the nodes where they are tracked. All nodes apply a change to one workload at
     /// about the same time, so this order keeps the affected rules together in memory.
-    rules: IdVec<AppId, Shared<BTreeMap<NodeId, Kept>>>,
+    rules: IdVec<AppId, CopyOnWrite<BTreeMap<NodeId, TrackedRules>>>,
     nodes: IdVec<NodeId, NodeRules>,
     pods: PodsByApp,
     /// The routing table of each router pod (such as an ingress controller) for each backend workload.
-    routes: BTreeMap<(PodId, AppId), View>,
+    routes: BTreeMap<(PodId, AppId), EndpointView>,
     /// The client groups that use each entry of `routes`.
     passing: BTreeMap<(PodId, AppId), Vec<GroupId>>,
     /// The EndpointSlice revision that each router pod has applied.
@@ -59,7 +59,7 @@ pub(super) struct RuleChanges {
     pub(super) groups: Vec<GroupId>,
 }
 
-/// An index of one node's entries in `Views::rules`.
+/// An index of one node's entries in `EndpointViews::rules`.
 #[derive(Clone, Debug, Default)]
 struct NodeRules {
     /// The workloads that are tracked on the node.
@@ -70,8 +70,8 @@ struct NodeRules {
 
 /// One node's tracked rules for one workload, and the client groups that use them.
 #[derive(Clone, Debug)]
-struct Kept {
-    view: View,
+struct TrackedRules {
+    view: EndpointView,
     /// The client groups that use these rules. A rule change ends only these groups' intervals.
     askers: Vec<GroupId>,
     /// Whether the last sync left the destinations of the node's own new connections unchanged.
@@ -80,14 +80,14 @@ struct Kept {
 
 /// The endpoints that one node's kube-proxy rules, or one router, has for one workload.
 #[derive(Clone, Debug, Default)]
-pub(super) struct View {
+pub(super) struct EndpointView {
     /// The endpoints, sorted by pod.
     endpoints: Vec<(PodId, Endpoint)>,
     /// Whether the rules have been programmed at least once.
     synced: bool,
     /// Whether terminating endpoints are used when no endpoint is ready.
     falls_back: bool,
-    /// Whether the reject rule is gone but the forwarding rule is not yet in place: see [`NAT_AFTER_FILTER`].
+    /// Whether the reject rule is gone but the forwarding rule is not yet in place: see [`NAT_COMMIT_DELAY`].
     between: bool,
     /// A weighted traffic split: the pods of this ReplicaSet get this percentage.
     weight: Option<(SetId, u32)>,
@@ -97,31 +97,34 @@ pub(super) struct View {
 /// committing the nat table, which adds the first endpoint. kube-proxy passes both tables to one `iptables-restore`,
 /// filter first, and each is committed separately (`pkg/proxy/iptables/proxier.go`, syncProxyRules). A connection
 /// opened in between is black-holed. Estimate: such a restore takes 10 to 20 ms.
-pub(super) const NAT_AFTER_FILTER: Dist = Dist::Uniform { low: Span::millis(4), high: Span::millis(12) };
+pub(super) const NAT_COMMIT_DELAY: Dist = Dist::Uniform { low: Span::millis(4), high: Span::millis(12) };
 
-impl View {
+impl EndpointView {
     /// Builds a router's view of the workload at a revision. Routers use only ready endpoints.
-    fn of_router(app: AppId, at: Revision, pods: &mut PodsByApp, ctx: &Ctx<'_>) -> View {
-        let (endpoints, weight) = (pods.endpoints(app, at, ctx), weight(app, at, ctx));
-        View { endpoints, synced: at != Revision(0), falls_back: false, between: false, weight }
+    fn of_router(app: AppId, at: Revision, pods: &mut PodsByApp, ctx: &Ctx<'_>) -> EndpointView {
+        let (endpoints, weight) = (pods.endpoints(app, at, ctx), traffic_split(app, at, ctx));
+        EndpointView { endpoints, synced: at != Revision(0), falls_back: false, between: false, weight }
     }
     /// Builds a node's rules for the workload at a revision.
-    fn of_node(node: NodeId, app: AppId, at: Revision, pods: &mut PodsByApp, ctx: &Ctx<'_>) -> View {
-        View { falls_back: falls_back(node, ctx), ..View::of_router(app, at, pods, ctx) }
+    fn of_node(node: NodeId, app: AppId, at: Revision, pods: &mut PodsByApp, ctx: &Ctx<'_>) -> EndpointView {
+        EndpointView {
+            falls_back: uses_terminating_endpoints(node, ctx),
+            ..EndpointView::of_router(app, at, pods, ctx)
+        }
     }
     /// Whether the rules have been programmed at least once.
     pub(super) fn is_synced(&self) -> bool {
         self.synced
     }
     /// Calls `tell` with each eligible endpoint and its fraction of new connections. `local` filters the pods.
-    pub(super) fn spread(
+    pub(super) fn for_each_share(
         &self,
         local: impl Fn(PodId) -> bool,
         set: impl Fn(PodId) -> SetId,
         mut tell: impl FnMut(PodId, f64),
     ) {
         if self.weight.is_some() {
-            for (part, pods) in self.sides(local, set) {
+            for (part, pods) in self.split_sides(local, set) {
                 let even = part / pods.len() as f64;
                 pods.into_iter().for_each(|pod| tell(pod, even));
             }
@@ -140,8 +143,12 @@ impl View {
     }
     /// Returns each side of a weighted traffic split as `(fraction of new connections, pods)`, or a single side without
     /// a split. A side with no pods yields its fraction to the other.
-    pub(super) fn sides(&self, local: impl Fn(PodId) -> bool, set: impl Fn(PodId) -> SetId) -> Vec<(f64, Vec<PodId>)> {
-        let pods = self.pods(local);
+    pub(super) fn split_sides(
+        &self,
+        local: impl Fn(PodId) -> bool,
+        set: impl Fn(PodId) -> SetId,
+    ) -> Vec<(f64, Vec<PodId>)> {
+        let pods = self.eligible_pods(local);
         let (inside, outside, percent) = match self.weight {
             None => (pods, Vec::new(), 100),
             Some((heavy, percent)) => {
@@ -160,7 +167,7 @@ impl View {
         [side(percent, inside), side(100 - percent, outside)].into_iter().flatten().collect()
     }
     /// Returns the pods that can receive new connections, among those that `local` accepts.
-    fn pods(&self, local: impl Fn(PodId) -> bool) -> Vec<PodId> {
+    fn eligible_pods(&self, local: impl Fn(PodId) -> bool) -> Vec<PodId> {
         let of = |wanted: Endpoint| {
             let kind = self.endpoints.iter().filter(move |(_, endpoint)| *endpoint == wanted);
             kind.map(|(pod, _)| *pod).filter(|pod| local(*pod)).collect::<Vec<PodId>>()
@@ -169,19 +176,19 @@ impl View {
         if ready.is_empty() && self.falls_back { of(Endpoint::Terminating) } else { ready }
     }
     /// Whether new connections are spread evenly over all ready pods.
-    pub(super) fn is_even(&self) -> bool {
+    pub(super) fn is_evenly_weighted(&self) -> bool {
         self.synced && !self.between && self.weight.is_none()
     }
     /// Whether the pod is a ready endpoint in these rules.
-    pub(super) fn names(&self, pod: PodId) -> bool {
+    pub(super) fn has_ready_endpoint(&self, pod: PodId) -> bool {
         let place = self.endpoints.binary_search_by_key(&pod, |(pod, _)| *pod);
         place.is_ok_and(|place| self.endpoints[place].1 == Endpoint::Ready)
     }
     /// Whether kube-proxy is between its filter and nat commits, so new connections are neither rejected nor forwarded.
-    pub(super) fn is_between(&self) -> bool {
+    pub(super) fn awaits_nat_commit(&self) -> bool {
         self.between
     }
-    fn names_nobody(&self) -> bool {
+    fn has_no_usable_endpoint(&self) -> bool {
         let named = |(_, endpoint): &(PodId, Endpoint)| match endpoint {
             Endpoint::Ready => true,
             Endpoint::Terminating => self.falls_back,
@@ -189,7 +196,7 @@ impl View {
         };
         !self.endpoints.iter().any(named)
     }
-    fn set(&mut self, pod: PodId, endpoint: Endpoint) {
+    fn set_endpoint(&mut self, pod: PodId, endpoint: Endpoint) {
         match (self.endpoints.binary_search_by_key(&pod, |(pod, _)| *pod), endpoint) {
             (Ok(place), Endpoint::Absent) => {
                 self.endpoints.remove(place);
@@ -201,41 +208,41 @@ impl View {
     }
 }
 
-impl Views {
+impl EndpointViews {
     /// Returns the node's rules for the workload, if they are tracked.
-    pub(super) fn get(&self, node: NodeId, app: AppId) -> Option<&View> {
-        self.kept(node, app).map(|kept| &kept.view)
+    pub(super) fn get(&self, node: NodeId, app: AppId) -> Option<&EndpointView> {
+        self.tracked_rules(node, app).map(|kept| &kept.view)
     }
     /// Starts tracking the node's rules for the workload, subscribes `group` to them and returns them.
-    pub(super) fn want(&mut self, node: NodeId, app: AppId, group: GroupId, ctx: &Ctx<'_>) -> &View {
+    pub(super) fn track_rules(&mut self, node: NodeId, app: AppId, group: GroupId, ctx: &Ctx<'_>) -> &EndpointView {
         while self.rules.len() <= app.index() {
-            self.rules.push(Shared::default());
+            self.rules.push(CopyOnWrite::default());
         }
-        if self.kept(node, app).is_none_or(|kept| kept.askers.binary_search(&group).is_err()) {
+        if self.tracked_rules(node, app).is_none_or(|kept| kept.askers.binary_search(&group).is_err()) {
             self.nodes.entry(node, NodeRules::default()).apps.set(app, true);
             let kept = self.rules[app].entry(node).or_insert_with(|| {
-                let view = View::of_node(node, app, ctx.rules.revision(node), &mut self.pods, ctx);
-                Kept { view, askers: Vec::new(), same_picks: false }
+                let view = EndpointView::of_node(node, app, ctx.rules.revision(node), &mut self.pods, ctx);
+                TrackedRules { view, askers: Vec::new(), same_picks: false }
             });
             kept.askers.insert(kept.askers.partition_point(|other| *other < group), group);
         }
         &self.rules[app][&node].view
     }
     /// Returns a router pod's routes to the workload, if they are tracked.
-    pub(super) fn routes(&self, front: PodId, app: AppId) -> Option<&View> {
+    pub(super) fn routes(&self, front: PodId, app: AppId) -> Option<&EndpointView> {
         self.routes.get(&(front, app))
     }
     /// Starts tracking a router pod's routes to the workload and subscribes `group` to them.
-    pub(super) fn want_routes(&mut self, front: PodId, app: AppId, group: GroupId, ctx: &Ctx<'_>) {
+    pub(super) fn track_routes(&mut self, front: PodId, app: AppId, group: GroupId, ctx: &Ctx<'_>) {
         let passing = self.passing.entry((front, app)).or_default();
         if let Err(place) = passing.binary_search(&group) {
             passing.insert(place, group);
         }
         let follows = self.follows.get(&front).copied().unwrap_or(Revision(0));
-        self.routes.entry((front, app)).or_insert_with(|| View::of_router(app, follows, &mut self.pods, ctx));
+        self.routes.entry((front, app)).or_insert_with(|| EndpointView::of_router(app, follows, &mut self.pods, ctx));
     }
     /// Returns the client groups whose requests pass through the router pod.
-    pub(super) fn passing(&self, front: PodId) -> Vec<GroupId> {
+    pub(super) fn groups_through(&self, front: PodId) -> Vec<GroupId> {
         let all = self.passing.range((front, AppId(0))..=(front, AppId(u32::MAX)));
         let mut groups: Vec<GroupId> = all.flat_map(|(_, groups)| groups.iter().copied()).collect();
         groups.sort_unstable();
@@ -243,23 +250,23 @@ impl Views {
         groups
     }
     /// Updates a router pod's routes to EndpointSlice revision `to`.
-    pub(super) fn reroute(&mut self, front: PodId, to: Revision, ctx: &Ctx<'_>) {
+    pub(super) fn update_routes(&mut self, front: PodId, to: Revision, ctx: &Ctx<'_>) {
         let from = self.follows.insert(front, to).unwrap_or(Revision(0));
         let resumes = from != Revision(0) && ctx.store.reaches_back(from);
         for ((_, app), view) in self.routes.range_mut((front, AppId(0))..=(front, AppId(u32::MAX))) {
             if !resumes {
-                *view = View::of_router(*app, to, &mut self.pods, ctx);
+                *view = EndpointView::of_router(*app, to, &mut self.pods, ctx);
                 continue;
             }
             let of_app = |pod: &PodId| ctx.store.pods().app(*pod) == *app;
             for pod in ctx.store.endpoints_touched(from, to).filter(of_app) {
-                view.set(pod, ctx.store.pods().endpoint_at(pod, to));
-                view.weight = weight(*app, to, ctx);
+                view.set_endpoint(pod, ctx.store.pods().endpoint_at(pod, to));
+                view.weight = traffic_split(*app, to, ctx);
             }
         }
     }
     /// Discards the rules of a node that has lost power. They are rebuilt when next needed.
-    pub(super) fn forget(&mut self, node: NodeId) {
+    pub(super) fn forget_node(&mut self, node: NodeId) {
         for app in std::mem::take(self.nodes.entry(node, NodeRules::default())).apps.iter() {
             self.rules[app].remove(&node);
         }
@@ -269,12 +276,19 @@ impl Views {
         changes.groups.clear();
         changes
             .groups
-            .extend(changes.apps.iter().filter_map(|app| self.kept(node, *app)).flat_map(|kept| &kept.askers));
+            .extend(changes.apps.iter().filter_map(|app| self.tracked_rules(node, *app)).flat_map(|kept| &kept.askers));
         changes.groups.sort_unstable();
         changes.groups.dedup();
     }
     /// Fills `changes` with what changes on the node between EndpointSlice revisions `from` and `to`.
-    pub(super) fn touched(&self, node: NodeId, from: Revision, to: Revision, changes: &mut RuleChanges, ctx: &Ctx<'_>) {
+    pub(super) fn changed_workloads(
+        &self,
+        node: NodeId,
+        from: Revision,
+        to: Revision,
+        changes: &mut RuleChanges,
+        ctx: &Ctx<'_>,
+    ) {
         changes.apps.clear();
         changes.pods.clear();
         match self.nodes.get(node) {
@@ -290,9 +304,9 @@ impl Views {
         }
         self.find_groups(node, changes);
     }
-    /// Updates the node's rules from EndpointSlice revision `from` to `to`. `changes` is the result of [`Views::touched`].
-    /// Returns whether any workload gains its first endpoint.
-    pub(super) fn advance(
+    /// Updates the node's rules from EndpointSlice revision `from` to `to`. `changes` is the result of
+    /// [`EndpointViews::changed_workloads`]. Returns whether any workload gains its first endpoint.
+    pub(super) fn update_rules(
         &mut self,
         node: NodeId,
         changes: &RuleChanges,
@@ -300,24 +314,27 @@ impl Views {
         to: Revision,
         ctx: &Ctx<'_>,
     ) -> bool {
-        let (pods, touched, falls_back) = (ctx.store.pods(), &changes.pods, falls_back(node, ctx));
+        let (pods, touched, falls_back) = (ctx.store.pods(), &changes.pods, uses_terminating_endpoints(node, ctx));
         let mut gains_first = false;
         for &app in &changes.apps {
-            let Some(Kept { view, same_picks, .. }) = self.rules[app].get_mut(&node) else { continue };
+            let Some(TrackedRules { view, same_picks, .. }) = self.rules[app].get_mut(&node) else { continue };
             if from == Revision(0) {
-                (*view, *same_picks) = (View::of_node(node, app, to, &mut self.pods, ctx), false);
+                (*view, *same_picks) = (EndpointView::of_node(node, app, to, &mut self.pods, ctx), false);
                 continue;
             }
-            let was_rejecting = view.between || view.names_nobody();
-            *same_picks = view.is_even() && view.endpoints.iter().any(|(_, endpoint)| *endpoint == Endpoint::Ready);
-            (view.falls_back, view.weight) = (falls_back, weight(app, to, ctx));
+            let was_rejecting = view.between || view.has_no_usable_endpoint();
+            *same_picks =
+                view.is_evenly_weighted() && view.endpoints.iter().any(|(_, endpoint)| *endpoint == Endpoint::Ready);
+            (view.falls_back, view.weight) = (falls_back, traffic_split(app, to, ctx));
             let own = &touched[touched.partition_point(|(other, _)| *other < app)..];
             for &(_, pod) in own.iter().take_while(|(other, _)| *other == app) {
                 let endpoint = pods.endpoint_at(pod, to);
-                *same_picks = *same_picks && view.weight.is_none() && view.names(pod) == (endpoint == Endpoint::Ready);
-                view.set(pod, endpoint);
+                *same_picks = *same_picks
+                    && view.weight.is_none()
+                    && view.has_ready_endpoint(pod) == (endpoint == Endpoint::Ready);
+                view.set_endpoint(pod, endpoint);
             }
-            view.between = was_rejecting && !view.names_nobody();
+            view.between = was_rejecting && !view.has_no_usable_endpoint();
             if view.between {
                 self.nodes[node].between.push(app);
                 gains_first = true;
@@ -326,34 +343,34 @@ impl Views {
         gains_first
     }
     /// Whether the last sync left the destinations of the node's new connections to the workload unchanged.
-    pub(super) fn has_same_picks(&self, node: NodeId, app: AppId) -> bool {
-        self.kept(node, app).is_some_and(|kept| kept.same_picks)
+    pub(super) fn has_same_destinations(&self, node: NodeId, app: AppId) -> bool {
+        self.tracked_rules(node, app).is_some_and(|kept| kept.same_picks)
     }
     /// Returns the workloads whose rules on the node are between the filter and nat commits, with their client groups.
-    pub(super) fn between(&self, node: NodeId) -> RuleChanges {
+    pub(super) fn awaiting_nat_commit(&self, node: NodeId) -> RuleChanges {
         let mut apps = self.nodes.get(node).map_or_else(Vec::new, |rules| rules.between.clone());
-        apps.retain(|app| self.get(node, *app).is_some_and(View::is_between));
+        apps.retain(|app| self.get(node, *app).is_some_and(EndpointView::awaits_nat_commit));
         let mut changes = RuleChanges { apps, ..RuleChanges::default() };
         self.find_groups(node, &mut changes);
         changes
     }
     /// Records that the node's nat table has been committed, so its rules forward connections.
-    pub(super) fn forward(&mut self, node: NodeId) {
+    pub(super) fn commit_nat_table(&mut self, node: NodeId) {
         for app in self.nodes.entry(node, NodeRules::default()).between.drain(..) {
             self.rules[app].entry(node).and_modify(|kept| kept.view.between = false);
         }
     }
-    fn kept(&self, node: NodeId, app: AppId) -> Option<&Kept> {
+    fn tracked_rules(&self, node: NodeId, app: AppId) -> Option<&TrackedRules> {
         self.rules.get(app)?.get(&node)
     }
 }
 
 /// Whether the node's kube-proxy falls back to terminating endpoints. kube-proxy has the same version as its node.
-fn falls_back(node: NodeId, ctx: &Ctx<'_>) -> bool {
+fn uses_terminating_endpoints(node: NodeId, ctx: &Ctx<'_>) -> bool {
     Behaviour::of(ctx.store.nodes().now(node).version).terminating_endpoints
 }
 
 /// Returns the workload's weighted traffic split at a revision, as `(ReplicaSet, percentage)`.
-fn weight(app: AppId, at: Revision, ctx: &Ctx<'_>) -> Option<(SetId, u32)> {
+fn traffic_split(app: AppId, at: Revision, ctx: &Ctx<'_>) -> Option<(SetId, u32)> {
     ctx.store.routes().at(app, at).and_then(|route| route.weight)
 }

@@ -72,11 +72,11 @@ impl Row {
         if description.is_empty() {
             description.extend(FALLBACKS.iter().find(|(known, _)| *known == key).map(|(_, text)| *text));
         }
-        let kind = unit.map_or_else(|| kind(schema), |unit| format!("{} ({unit})", kind(schema)));
+        let kind = unit.map_or_else(|| type_name(schema), |unit| format!("{} ({unit})", type_name(schema)));
         let default = match &schema["default"] {
             _ if required => "required".to_owned(),
             Value::Null => String::new(),
-            value => format!("`{}`", toml(value)),
+            value => format!("`{}`", to_toml(value)),
         };
         Row { key: key.to_owned(), kind, default, description }
     }
@@ -95,11 +95,11 @@ fn entries(value: &Value) -> BTreeMap<&str, &Value> {
     value.as_object().into_iter().flatten().map(|(key, value)| (key.as_str(), value)).collect()
 }
 
-fn toml(value: &Value) -> String {
+fn to_toml(value: &Value) -> String {
     if !value.is_object() {
         return value.to_string().replace(',', ", ");
     }
-    let pairs: Vec<String> = entries(value).iter().map(|(key, value)| format!("{key} = {}", toml(value))).collect();
+    let pairs: Vec<String> = entries(value).iter().map(|(key, value)| format!("{key} = {}", to_toml(value))).collect();
     format!("{{ {} }}", pairs.join(", "))
 }
 
@@ -119,7 +119,7 @@ fn string_kind(pattern: &str) -> &'static str {
     found.map_or(if pattern.is_empty() { "string" } else { "quantity" }, |(_, kind)| kind)
 }
 
-fn kind(schema: &Value) -> String {
+fn type_name(schema: &Value) -> String {
     let alternatives = list(&schema["anyOf"]);
     if let Some(value) = schema.get("const") {
         return format!("`{value}`");
@@ -132,16 +132,16 @@ fn kind(schema: &Value) -> String {
     }
     match schema["type"].as_str() {
         Some("string") => string_kind(schema["pattern"].as_str().unwrap_or_default()).to_owned(),
-        Some("array") => format!("list of {}", kind(&schema["items"])),
+        Some("array") => format!("list of {}", type_name(&schema["items"])),
         Some("object") => "table".to_owned(),
         Some(other) => other.to_owned(),
         None if alternatives.is_empty() => "table".to_owned(),
-        None => alternatives.iter().map(kind).collect::<Vec<_>>().join(" or "),
+        None => alternatives.iter().map(type_name).collect::<Vec<_>>().join(" or "),
     }
 }
 
 /// The table under a key, if there is one, and the suffix that its path gets.
-fn nested(schema: &Value) -> Option<(&'static str, &Value)> {
+fn nested_table(schema: &Value) -> Option<(&'static str, &Value)> {
     let is_table = |schema: &Value| schema.get("properties").is_some() || !variants(schema).is_empty();
     let candidates = [("", schema), ("[]", &schema["items"]), (".NAME", &schema["additionalProperties"])];
     candidates.into_iter().find(|(_, schema)| is_table(schema))
@@ -198,7 +198,7 @@ impl<'a> Reference<'a> {
         let mut own = rows(table);
         let mut inner = Vec::new();
         for row in &mut own {
-            let Some((suffix, schema)) = nested(&properties[&row.key]) else { continue };
+            let Some((suffix, schema)) = nested_table(&properties[&row.key]) else { continue };
             let path = format!("{path}.{}{suffix}", row.key).trim_start_matches('.').to_owned();
             if path == FAULT_OBJECTIVES {
                 row.kind = "[table](objectives.md#with-faults)".to_owned();

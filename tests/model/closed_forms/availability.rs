@@ -13,31 +13,31 @@ use rollproof::world::fact::Fact;
 use rollproof::world::ids::MasterId;
 
 use super::batches::Batches;
-use super::course::{Course, Happening};
+use super::harness::{ClusterHarness, StepResult};
 
 const MEMBERS: usize = 3;
 /// Mean time to failure and to repair. A member is down a fifth of the time, so that both terms of the quorum formula
 /// matter.
-const UP: Span = Span::secs(400);
-const DOWN: Span = Span::secs(100);
-const U: f64 = 0.2;
+const MEAN_UPTIME: Span = Span::secs(400);
+const MEAN_DOWNTIME: Span = Span::secs(100);
+const DOWN_FRACTION: f64 = 0.2;
 const BATCHES: usize = 400;
 
 /// Samples the alternating, exponentially distributed up and down periods of three etcd members.
-struct Lives {
+struct UpDownPeriods {
     draws: Draws,
     turns: [u64; MEMBERS],
 }
 
-impl Lives {
-    fn new(seed: u64) -> Lives {
-        Lives { draws: Draws::new(seed, 1), turns: [0; MEMBERS] }
+impl UpDownPeriods {
+    fn new(seed: u64) -> UpDownPeriods {
+        UpDownPeriods { draws: Draws::new(seed, 1), turns: [0; MEMBERS] }
     }
     /// Samples the length of a member's next period. Even-numbered periods are uptime.
-    fn lasting(&mut self, member: usize) -> Span {
+    fn next_period(&mut self, member: usize) -> Span {
         let turn = self.turns[member];
         self.turns[member] += 1;
-        let mean = if turn.is_multiple_of(2) { UP } else { DOWN };
+        let mean = if turn.is_multiple_of(2) { MEAN_UPTIME } else { MEAN_DOWNTIME };
         let mut draw = self.draws.at(0, Name::new("member").part(member as u64), turn);
         Dist::Exponential { base: Span::ZERO, mean }.sample(&mut draw)
     }
@@ -47,7 +47,7 @@ impl Lives {
 }
 
 /// The fractions of time with a member down and with quorum lost, accumulated in batches.
-struct Shares {
+struct Downtime {
     batch: Span,
     since: Time,
     /// The index of the current run's first batch.
@@ -56,9 +56,9 @@ struct Shares {
     lost: Batches,
 }
 
-impl Shares {
-    fn new(batch: Span, batches: usize) -> Shares {
-        Shares { batch, since: Time::ZERO, first: 0, down: Batches::new(batches), lost: Batches::new(batches) }
+impl Downtime {
+    fn new(batch: Span, batches: usize) -> Downtime {
+        Downtime { batch, since: Time::ZERO, first: 0, down: Batches::new(batches), lost: Batches::new(batches) }
     }
     /// Records that `up` of the `living` members were up from the previous call until `now`.
     fn add(&mut self, now: Time, up: usize, living: usize) {
@@ -72,78 +72,78 @@ impl Shares {
             self.since = end;
         }
     }
-    fn assert_hold(&self, what: &str, lost: f64, width: f64) {
-        self.down.assert_holds(&format!("{what}: a member is down"), U, width);
-        self.lost.assert_holds(&format!("{what}: the quorum is lost"), lost, width);
+    fn assert_matches_theory(&self, what: &str, lost: f64, width: f64) {
+        self.down.assert_contains(&format!("{what}: a member is down"), DOWN_FRACTION, width);
+        self.lost.assert_contains(&format!("{what}: the quorum is lost"), lost, width);
     }
 }
 
 /// The expected time until the `living` members have failed `failures` times in total.
-fn lasting(failures: u64, living: usize) -> Span {
-    (UP + DOWN) * (failures / living as u64)
+fn time_for_failures(failures: u64, living: usize) -> Span {
+    (MEAN_UPTIME + MEAN_DOWNTIME) * (failures / living as u64)
 }
 
-fn on_engine(living: usize, failures: u64) -> Shares {
-    let (mut lives, mut queue) = (Lives::new(1), Queue::new());
-    let mut shares = Shares::new(lasting(failures, living) / BATCHES as u64, BATCHES);
+fn measure_on_engine(living: usize, failures: u64) -> Downtime {
+    let (mut lives, mut queue) = (UpDownPeriods::new(1), Queue::new());
+    let mut shares = Downtime::new(time_for_failures(failures, living) / BATCHES as u64, BATCHES);
     for member in 0..living {
-        queue.push(Time::ZERO + lives.lasting(member), member);
+        queue.push(Time::ZERO + lives.next_period(member), member);
     }
     let end = Time::ZERO + shares.batch * BATCHES as u64;
     while let Some(popped) = queue.pop().filter(|popped| popped.at < end) {
         // Count before toggling: the member that changes now was in its old state until this instant.
         let up = (0..living).filter(|member| lives.is_up(*member)).count();
         shares.add(popped.at, up, living);
-        queue.push(popped.at + lives.lasting(popped.event), popped.event);
+        queue.push(popped.at + lives.next_period(popped.event), popped.event);
     }
     shares
 }
 
 /// Member failures per simulated cluster. Each cluster is an independent replication: one batch, after a warm-up of a
 /// tenth of a batch.
-const FAILURES_OF_A_WORLD: u64 = 300;
+const FAILURES_PER_CLUSTER: u64 = 300;
 
 /// Measures the full etcd model, including elections, from its quorum events, over enough clusters to reach `failures`.
-fn in_worlds(living: usize, failures: u64) -> Shares {
-    let worlds = (failures / FAILURES_OF_A_WORLD) as usize;
-    let batch = lasting(FAILURES_OF_A_WORLD, living);
+fn measure_on_clusters(living: usize, failures: u64) -> Downtime {
+    let worlds = (failures / FAILURES_PER_CLUSTER) as usize;
+    let batch = time_for_failures(FAILURES_PER_CLUSTER, living);
     // Batch 0 stays empty, because confidence intervals ignore it.
-    let mut shares = Shares::new(batch, worlds + 1);
+    let mut shares = Downtime::new(batch, worlds + 1);
     for world in 1..=worlds {
         shares.first = world;
-        in_world(living, world as u64, &mut shares);
+        measure_one_cluster(living, world as u64, &mut shares);
     }
     shares
 }
 
 /// Simulates one cluster. Only the first `living` members run; the others are stopped at the start and stay down.
-fn in_world(living: usize, seed: u64, shares: &mut Shares) {
+fn measure_one_cluster(living: usize, seed: u64, shares: &mut Downtime) {
     let warm = Time::ZERO + shares.batch / 10;
     let end = warm + shares.batch;
     // Batches count from the end of the warm-up.
     let counted = |now: Time| Time::ZERO + now.since(warm);
     shares.since = Time::ZERO;
-    let mut course = Course::new(MEMBERS as u32, "", |_| (), seed);
-    let mut lives = Lives::new(seed);
+    let mut course = ClusterHarness::new(MEMBERS as u32, "", |_| (), seed);
+    let mut lives = UpDownPeriods::new(seed);
     let member = |index: usize| (MasterId(index as u32), MasterProcess::Etcd);
     for index in living..MEMBERS {
         let (master, process) = member(index);
         course.world.disturb(Disturbance::StopProcess { master, process, signal: Signal::Kill });
     }
     let mut up = living;
-    (0..living).for_each(|index| course.alarm(Time::ZERO + lives.lasting(index), index));
+    (0..living).for_each(|index| course.schedule_timer(Time::ZERO + lives.next_period(index), index));
     while let Some(happening) = course.next(end) {
         let facts = match happening {
-            Happening::Facts(facts) => facts,
-            Happening::Alarm(index) => {
+            StepResult::Facts(facts) => facts,
+            StepResult::Alarm(index) => {
                 let (master, process) = member(index);
                 course.world.disturb(match lives.is_up(index) {
                     true => Disturbance::StopProcess { master, process, signal: Signal::Kill },
                     false => Disturbance::StartProcess { master, process },
                 });
-                let at = course.world.now() + lives.lasting(index);
-                course.alarm(at, index);
-                course.facts()
+                let at = course.world.now() + lives.next_period(index);
+                course.schedule_timer(at, index);
+                course.take_facts()
             }
         };
         for fact in facts {
@@ -157,32 +157,32 @@ fn in_world(living: usize, seed: u64, shares: &mut Shares) {
     shares.add(counted(end), up, living);
 }
 
-const TWO_OF_THREE: f64 = 3.0 * U * U - 2.0 * U * U * U;
-const ONE_HELD_DOWN: f64 = 1.0 - (1.0 - U) * (1.0 - U);
+const P_QUORUM_LOST: f64 = 3.0 * DOWN_FRACTION * DOWN_FRACTION - 2.0 * DOWN_FRACTION * DOWN_FRACTION * DOWN_FRACTION;
+const P_QUORUM_LOST_IN_UPGRADE: f64 = 1.0 - (1.0 - DOWN_FRACTION) * (1.0 - DOWN_FRACTION);
 
 #[test]
 fn three_members_lose_their_quorum_as_often_as_theory_says() {
-    on_engine(3, 1_000_000).assert_hold("engine, three members", TWO_OF_THREE, 0.02);
+    measure_on_engine(3, 1_000_000).assert_matches_theory("engine, three members", P_QUORUM_LOST, 0.02);
 }
 
 #[test]
 fn with_one_held_down_by_an_upgrade_the_quorum_is_lost_as_often_as_theory_says() {
-    on_engine(2, 1_000_000).assert_hold("engine, one held down", ONE_HELD_DOWN, 0.02);
+    measure_on_engine(2, 1_000_000).assert_matches_theory("engine, one held down", P_QUORUM_LOST_IN_UPGRADE, 0.02);
 }
 
 #[test]
 fn etcd_loses_its_quorum_as_often_as_theory_says() {
-    in_worlds(3, 60_000).assert_hold("etcd, three members", TWO_OF_THREE, 0.1);
+    measure_on_clusters(3, 60_000).assert_matches_theory("etcd, three members", P_QUORUM_LOST, 0.1);
 }
 
 #[test]
 fn etcd_with_one_member_held_down_loses_its_quorum_as_often_as_theory_says() {
-    in_worlds(2, 60_000).assert_hold("etcd, one held down", ONE_HELD_DOWN, 0.1);
+    measure_on_clusters(2, 60_000).assert_matches_theory("etcd, one held down", P_QUORUM_LOST_IN_UPGRADE, 0.1);
 }
 
 #[test]
 #[ignore = "a million crashes of etcd take minutes: .ci/soak closed-forms"]
 fn a_million_crashes_of_etcd_lose_its_quorum_as_often_as_theory_says() {
-    in_worlds(3, 1_000_000).assert_hold("etcd, three members", TWO_OF_THREE, 0.02);
-    in_worlds(2, 1_000_000).assert_hold("etcd, one held down", ONE_HELD_DOWN, 0.02);
+    measure_on_clusters(3, 1_000_000).assert_matches_theory("etcd, three members", P_QUORUM_LOST, 0.02);
+    measure_on_clusters(2, 1_000_000).assert_matches_theory("etcd, one held down", P_QUORUM_LOST_IN_UPGRADE, 0.02);
 }

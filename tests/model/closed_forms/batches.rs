@@ -42,7 +42,7 @@ impl Batches {
     }
 
     /// Asserts that the confidence interval contains `known` and is no wider than `width` times `known`.
-    pub fn assert_holds(&self, what: &str, known: f64, width: f64) {
+    pub fn assert_contains(&self, what: &str, known: f64, width: f64) {
         let interval = self.interval();
         println!("{what}: {known:.6}, simulated {:.6} to {:.6}", interval.low, interval.high);
         assert!(interval.contains(known), "{what}: {known} lies outside of {interval:?}");
@@ -51,7 +51,7 @@ impl Batches {
 }
 
 #[test]
-fn the_interval_of_a_share_holds_it_as_often_as_it_says() {
+fn confidence_interval_has_its_nominal_coverage() {
     use rollproof::base::Name;
     use rollproof::engine::Draws;
     // At 99.99%, one of 300 intervals misses in only 3% of cases. Intervals a tenth as wide should mostly miss.

@@ -14,6 +14,6 @@
 
 mod availability;
 mod batches;
-mod course;
+mod harness;
 mod queueing;
 mod race;

@@ -12,39 +12,40 @@ use rollproof::world::fact::Loss;
 use rollproof::world::ids::{AppId, GroupId};
 
 use super::batches::Batches;
-use super::course::Course;
+use super::harness::ClusterHarness;
 
 const BATCHES: usize = 250;
 /// Requests per second. This is an offered load of 1.4 on two workers, or 70% utilization.
-const ARRIVALS: u64 = 70;
-const SERVICE: Span = Span::millis(20);
+const ARRIVAL_RATE: u64 = 70;
+const MEAN_SERVICE_TIME: Span = Span::millis(20);
 const WORKERS: u32 = 2;
 
 /// The probabilities that 0, 1, ..., c - 1 workers are busy, each divided by p0, and the offered load.
-fn below_full() -> (Vec<f64>, f64) {
-    let load = ARRIVALS as f64 * SERVICE.as_secs_f64();
+fn busy_worker_terms() -> (Vec<f64>, f64) {
+    let load = ARRIVAL_RATE as f64 * MEAN_SERVICE_TIME.as_secs_f64();
     let mut terms = vec![1.0];
     (1..WORKERS).for_each(|busy| terms.push(terms[busy as usize - 1] * load / f64::from(busy)));
     (terms, load)
 }
 
 /// The probability that a request finds all workers busy if such requests are rejected.
-fn lost() -> f64 {
-    let (terms, load) = below_full();
+fn erlang_b() -> f64 {
+    let (terms, load) = busy_worker_terms();
     let full = terms[terms.len() - 1] * load / f64::from(WORKERS);
     full / (terms.iter().sum::<f64>() + full)
 }
 
 /// The probability that a request finds all workers busy if such requests wait.
-fn waits() -> f64 {
-    let used = below_full().1 / f64::from(WORKERS);
-    lost() / (1.0 - used * (1.0 - lost()))
+fn erlang_c() -> f64 {
+    let used = busy_worker_terms().1 / f64::from(WORKERS);
+    erlang_b() / (1.0 - used * (1.0 - erlang_b()))
 }
 
 /// The probabilities that a request times out after queueing, and that it times out although it was served immediately.
-fn too_late(timeout: Span) -> (f64, f64) {
-    let (terms, _) = below_full();
-    let (arrivals, service, timeout) = (ARRIVALS as f64, 1.0 / SERVICE.as_secs_f64(), timeout.as_secs_f64());
+fn timeout_probabilities(timeout: Span) -> (f64, f64) {
+    let (terms, _) = busy_worker_terms();
+    let (arrivals, service, timeout) =
+        (ARRIVAL_RATE as f64, 1.0 / MEAN_SERVICE_TIME.as_secs_f64(), timeout.as_secs_f64());
     let all = f64::from(WORKERS) * service;
     // Integrals over the work ahead, each divided by p0.
     let density = arrivals * terms[terms.len() - 1];
@@ -58,40 +59,41 @@ fn too_late(timeout: Span) -> (f64, f64) {
 }
 
 /// A minimal multi-server queue that uses only the engine's event queue and random sampling.
-struct Desk {
+struct QueueModel {
     draws: Draws,
-    queue: Queue<Step>,
+    queue: Queue<QueueEvent>,
     busy: u32,
     waiting: std::collections::VecDeque<(u64, Time)>,
 }
 
 #[derive(Clone, Copy)]
-enum Step {
+enum QueueEvent {
     Arrives(u64),
     Leaves,
 }
 
-impl Desk {
-    fn lasting(&self, what: &str, mean: Span, number: u64) -> Span {
+impl QueueModel {
+    fn sample_exponential(&self, what: &str, mean: Span, number: u64) -> Span {
         let dist = Dist::Exponential { base: Span::ZERO, mean };
         dist.sample(&mut self.draws.at(0, Name::new(what), number))
     }
     fn serve(&mut self, number: u64, now: Time) {
-        let lasting = self.lasting("service", SERVICE, number);
-        self.queue.push(now + lasting, Step::Leaves);
+        let lasting = self.sample_exponential("service", MEAN_SERVICE_TIME, number);
+        self.queue.push(now + lasting, QueueEvent::Leaves);
     }
     /// Simulates `requests` arrivals, which queue if `patient` and are otherwise rejected when all workers are busy.
     /// Calls `met` with each request's number, whether all workers were busy, and its wait.
     fn run(seed: u64, requests: u64, patient: bool, mut met: impl FnMut(u64, bool, Span)) {
-        let mut desk = Desk { draws: Draws::new(seed, 1), queue: Queue::new(), busy: 0, waiting: Default::default() };
-        desk.queue.push(Time::ZERO, Step::Arrives(0));
-        let between = Span::nanos(1_000_000_000 / ARRIVALS);
+        let mut desk =
+            QueueModel { draws: Draws::new(seed, 1), queue: Queue::new(), busy: 0, waiting: Default::default() };
+        desk.queue.push(Time::ZERO, QueueEvent::Arrives(0));
+        let between = Span::nanos(1_000_000_000 / ARRIVAL_RATE);
         while let Some(popped) = desk.queue.pop() {
             match popped.event {
-                Step::Arrives(number) => {
+                QueueEvent::Arrives(number) => {
                     if number + 1 < requests {
-                        let wait = desk.lasting("arrival", between, number);
-                        desk.queue.push(popped.at + wait, Step::Arrives(number + 1));
+                        let wait = desk.sample_exponential("arrival", between, number);
+                        desk.queue.push(popped.at + wait, QueueEvent::Arrives(number + 1));
                     }
                     if desk.busy < WORKERS {
                         desk.busy += 1;
@@ -103,7 +105,7 @@ impl Desk {
                         met(number, true, Span::ZERO);
                     }
                 }
-                Step::Leaves => match desk.waiting.pop_front() {
+                QueueEvent::Leaves => match desk.waiting.pop_front() {
                     Some((number, since)) => {
                         met(number, true, popped.at.since(since));
                         desk.serve(number, popped.at);
@@ -122,30 +124,30 @@ fn batch_of(number: u64) -> usize {
 }
 
 #[test]
-fn as_many_requests_wait_and_as_long_as_erlang_says() {
+fn waiting_probability_and_time_match_erlang_c() {
     let [mut waiting, mut long] = [Batches::new(BATCHES), Batches::new(BATCHES)];
     let long_wait = Span::millis(30);
-    Desk::run(3, REQUESTS, true, |number, waited, wait| {
+    QueueModel::run(3, REQUESTS, true, |number, waited, wait| {
         waiting.add(batch_of(number), f64::from(u8::from(waited)), 1.0);
         long.add(batch_of(number), f64::from(u8::from(wait > long_wait)), 1.0);
     });
-    waiting.assert_holds("engine, a request waits", waits(), 0.05);
-    let spare = f64::from(WORKERS) / SERVICE.as_secs_f64() - ARRIVALS as f64;
-    long.assert_holds("engine, it waits over 30 ms", waits() * libm::exp(-spare * long_wait.as_secs_f64()), 0.1);
+    waiting.assert_contains("engine, a request waits", erlang_c(), 0.05);
+    let spare = f64::from(WORKERS) / MEAN_SERVICE_TIME.as_secs_f64() - ARRIVAL_RATE as f64;
+    long.assert_contains("engine, it waits over 30 ms", erlang_c() * libm::exp(-spare * long_wait.as_secs_f64()), 0.1);
 }
 
 #[test]
-fn as_many_requests_are_lost_as_erlang_says() {
+fn rejection_probability_matches_erlang_b() {
     let mut refused = Batches::new(BATCHES);
-    Desk::run(4, REQUESTS, false, |number, busy, _| {
+    QueueModel::run(4, REQUESTS, false, |number, busy, _| {
         refused.add(batch_of(number), f64::from(u8::from(busy)), 1.0);
     });
-    refused.assert_holds("engine, a request is lost", lost(), 0.03);
+    refused.assert_contains("engine, a request is lost", erlang_b(), 0.03);
 }
 
 /// Simulates a pod with limited concurrency in a full cluster. Returns the fractions of requests lost to overload and
 /// answered too slowly.
-fn in_world(timeout: Span, seed: u64) -> [Batches; 2] {
+fn measure_in_cluster(timeout: Span, seed: u64) -> [Batches; 2] {
     let app = format!(
         r#"
         concurrency = {WORKERS}
@@ -154,16 +156,16 @@ fn in_world(timeout: Span, seed: u64) -> [Batches; 2] {
         from = "pool:clients"
         connections = "new"
         mode = "per-request"
-        rps = {ARRIVALS}
+        rps = {ARRIVAL_RATE}
         "#
     );
     let patience = |spec: &mut rollproof::world::spec::Spec| {
         spec.groups[GroupId(0)].timeout = timeout;
-        spec.groups[GroupId(0)].rate = Rate::per_sec(ARRIVALS);
+        spec.groups[GroupId(0)].rate = Rate::per_sec(ARRIVAL_RATE);
         assert_eq!(spec.apps[AppId(0)].concurrency, Some(WORKERS));
     };
-    let mut course = Course::new(1, &app, patience, seed);
-    let batch = Span::nanos(1_000_000_000 * REQUESTS / ARRIVALS / BATCHES as u64);
+    let mut course = ClusterHarness::new(1, &app, patience, seed);
+    let batch = Span::nanos(1_000_000_000 * REQUESTS / ARRIVAL_RATE / BATCHES as u64);
     let mut shares = [Batches::new(BATCHES), Batches::new(BATCHES)];
     let mut before = (0, 0, 0);
     for index in 0..BATCHES {
@@ -182,26 +184,26 @@ fn in_world(timeout: Span, seed: u64) -> [Batches; 2] {
 }
 
 #[test]
-fn an_app_of_limited_concurrency_loses_as_many_impatient_requests_as_erlang_says() {
+fn overload_losses_of_a_concurrency_limited_pod_match_erlang_b() {
     // With a timeout of one microsecond, a request that finds all workers busy is lost.
-    let [overload, _] = in_world(Span::micros(1), 5);
-    overload.assert_holds("app, a request is lost", lost(), 0.03);
+    let [overload, _] = measure_in_cluster(Span::micros(1), 5);
+    overload.assert_contains("app, a request is lost", erlang_b(), 0.03);
 }
 
 #[test]
-fn an_app_of_limited_concurrency_answers_as_many_waiting_requests_too_late_as_theory_says() {
+fn timeouts_of_a_concurrency_limited_pod_match_queueing_theory() {
     let timeout = Span::millis(50);
-    let [overload, slow] = in_world(timeout, 6);
-    overload.assert_holds("app, waited and too late", too_late(timeout).0, 0.06);
-    slow.assert_holds("app, served at once and too late", too_late(timeout).1, 0.06);
+    let [overload, slow] = measure_in_cluster(timeout, 6);
+    overload.assert_contains("app, waited and too late", timeout_probabilities(timeout).0, 0.06);
+    slow.assert_contains("app, served at once and too late", timeout_probabilities(timeout).1, 0.06);
 }
 
 #[test]
 fn the_formulas_agree_with_published_figures_and_with_each_other() {
     // Two workers at a load of 1.4: p0 = 1 / (1 + 1.4 + 0.98 / 0.3) = 3/17, so B = 0.98 / 3.38 and C = 49/85.
-    assert!((lost() - 0.98 / 3.38).abs() < 1e-12);
-    assert!((waits() - 49.0 / 85.0).abs() < 1e-12);
-    let at_once = too_late(Span::nanos(1)).0;
-    assert!((at_once - lost()).abs() < 1e-6, "no patience at all is Erlang B: {at_once}");
-    assert!(too_late(Span::secs(10)).0 < 1e-9, "with endless patience nobody is lost");
+    assert!((erlang_b() - 0.98 / 3.38).abs() < 1e-12);
+    assert!((erlang_c() - 49.0 / 85.0).abs() < 1e-12);
+    let at_once = timeout_probabilities(Span::nanos(1)).0;
+    assert!((at_once - erlang_b()).abs() < 1e-6, "no patience at all is Erlang B: {at_once}");
+    assert!(timeout_probabilities(Span::secs(10)).0 < 1e-9, "with endless patience nobody is lost");
 }

@@ -3,7 +3,7 @@
 mod plans;
 
 use crate::common::{assert_conserved, finished};
-use plans::{Plan, plan};
+use plans::{RandomScenario, any_scenario};
 use proptest::prelude::*;
 use rollproof::observe::trace::Trace;
 use rollproof::report::json;
@@ -17,7 +17,7 @@ use rollproof::world::fact::Fact;
 const EVENTS_MAX: u64 = 300_000;
 
 /// An upper bound on the events of one request attempt in per-request mode.
-const EVENTS_OF_A_TRY: u64 = 8;
+const EVENTS_PER_ATTEMPT_MAX: u64 = 8;
 
 /// 64 cases with a fixed seed, unless `PROPTEST_CASES` or `PROPTEST_RNG_SEED` is set. Failures are not written to the
 /// source tree.
@@ -44,12 +44,16 @@ fn try_run(scenario: &Scenario, seed: u64) -> Option<Finished> {
     }
 }
 
-fn assert_sound(scenario: &Scenario, outcome: &Outcome) {
+fn assert_consistent(scenario: &Scenario, outcome: &Outcome) {
     assert_conserved(outcome);
-    assert!(outcome.events < EVENTS_MAX + EVENTS_OF_A_TRY * outcome.requests.attempts, "{} events", outcome.events);
+    assert!(
+        outcome.events < EVENTS_MAX + EVENTS_PER_ATTEMPT_MAX * outcome.requests.attempts,
+        "{} events",
+        outcome.events
+    );
     assert!((0.0..=scenario.spec.horizon.as_secs_f64()).contains(&outcome.sim_seconds));
     let all = &outcome.requests;
-    assert_share(
+    assert_request_stats(
         &Share {
             sent: all.sent,
             lost: all.lost,
@@ -62,7 +66,7 @@ fn assert_sound(scenario: &Scenario, outcome: &Outcome) {
     );
     assert!(all.attempts >= all.sent - all.in_flight, "{} attempts of {}", all.attempts, all.sent);
     for share in all.by_app.values().chain(all.by_client.values()) {
-        assert_share(share, outcome);
+        assert_request_stats(share, outcome);
         assert_eq!(share.lost, share.by_cause.values().sum::<u64>());
     }
     assert_eq!(all.sent, all.by_app.values().map(|part| part.sent).sum::<u64>());
@@ -82,7 +86,7 @@ fn assert_sound(scenario: &Scenario, outcome: &Outcome) {
     assert_eq!(back["digest"], outcome.digest.as_str());
 }
 
-fn assert_share(share: &Share, outcome: &Outcome) {
+fn assert_request_stats(share: &Share, outcome: &Outcome) {
     assert!(share.lost <= share.sent, "{share:?}");
     assert!(share.expected_lost.is_finite() && share.expected_lost >= 0.0, "{share:?}");
     for part in [share.exposed_s, share.longest_outage_s] {
@@ -121,7 +125,7 @@ fn assert_steps_well_formed(outcome: &Outcome) {
     assert!((0.0..=outcome.sim_seconds).contains(&outcome.upgrade.seconds), "{}", outcome.upgrade.seconds);
 }
 
-fn assert_history_is_in_order(outcome: &Outcome, trace: &Trace) {
+fn assert_trace_is_ordered(outcome: &Outcome, trace: &Trace) {
     assert!(trace.records.is_sorted_by(|one, next| one.at <= next.at), "time runs backwards");
     assert!(trace.records.last().is_none_or(|last| last.at <= trace.end));
     assert_eq!(trace.end.secs_f64(), outcome.sim_seconds);
@@ -158,8 +162,8 @@ fn without_requests(outcome: &Outcome) -> impl PartialEq + std::fmt::Debug + use
 }
 
 /// Runs two scenarios with the same seed. Returns `None` unless both clusters become healthy.
-fn pair(one: &Plan, other: &Plan, seed: u64) -> Option<(Outcome, Outcome)> {
-    let run = |plan: &Plan| try_run(&parsed(&plan.toml()), seed).map(|finished| finished.outcome);
+fn run_both(one: &RandomScenario, other: &RandomScenario, seed: u64) -> Option<(Outcome, Outcome)> {
+    let run = |plan: &RandomScenario| try_run(&parsed(&plan.toml()), seed).map(|finished| finished.outcome);
     Some((run(one)?, run(other)?))
 }
 
@@ -167,15 +171,15 @@ proptest! {
     #![proptest_config(config())]
 
     #[test]
-    fn every_run_is_sound(plan in plan(), seed in any::<u64>()) {
+    fn every_run_is_consistent_and_deterministic(plan in any_scenario(), seed in any::<u64>()) {
         let scenario = parsed(&plan.toml());
         let ran = try_run(&scenario, seed);
         prop_assume!(ran.is_some());
         let Some(Finished { outcome, trace: Some(trace) }) = ran else { unreachable!("the history was asked for") };
-        assert_sound(&scenario, &outcome);
+        assert_consistent(&scenario, &outcome);
         assert_verdict_has_its_reasons(&outcome);
         assert_steps_well_formed(&outcome);
-        assert_history_is_in_order(&outcome, &trace);
+        assert_trace_is_ordered(&outcome, &trace);
         // A custom plan may skip a node group, and some strategies upgrade nothing.
         let upgrades = CATALOG.iter().any(|tool| tool.entry.name == outcome.strategy && tool.target == Target::Needed);
         if upgrades && outcome.upgrade.result == UpgradeResult::Completed {
@@ -187,7 +191,7 @@ proptest! {
     }
 
     #[test]
-    fn the_scenario_printed_with_its_defaults_runs_the_same(plan in plan(), seed in any::<u64>()) {
+    fn the_scenario_printed_with_its_defaults_runs_the_same(plan in any_scenario(), seed in any::<u64>()) {
         let scenario = parsed(&plan.toml());
         let first = try_run(&scenario, seed);
         prop_assume!(first.is_some());
@@ -197,8 +201,8 @@ proptest! {
     }
 
     #[test]
-    fn without_clients_the_cluster_does_the_same(plan in plan(), seed in any::<u64>()) {
-        let pair = pair(&plan.unfelt(), &plan.unfelt().without_clients(), seed);
+    fn removing_clients_does_not_change_the_clusters_behaviour(plan in any_scenario(), seed in any::<u64>()) {
+        let pair = run_both(&plan.without_feedback(), &plan.without_feedback().without_clients(), seed);
         prop_assume!(pair.is_some());
         let Some((with, without)) = pair else { unreachable!("assumed") };
         prop_assert_eq!(without_requests(&with), without_requests(&without));
@@ -206,8 +210,8 @@ proptest! {
     }
 
     #[test]
-    fn one_more_group_of_clients_leaves_all_other_luck_as_it_was(plan in plan(), seed in any::<u64>()) {
-        let pair = pair(&plan.unfelt(), &plan.unfelt().with_one_more_group(), seed);
+    fn adding_a_client_group_does_not_change_other_random_samples(plan in any_scenario(), seed in any::<u64>()) {
+        let pair = run_both(&plan.without_feedback(), &plan.without_feedback().with_one_more_group(), seed);
         prop_assume!(pair.is_some());
         let Some((before, mut after)) = pair else { unreachable!("assumed") };
         prop_assert!(after.requests.by_client.remove("a0/added").is_some());
@@ -216,8 +220,8 @@ proptest! {
     }
 
     #[test]
-    fn a_fault_whose_moment_never_comes_changes_nothing(plan in plan(), seed in any::<u64>()) {
-        let pair = pair(&plan, &plan.with_a_fault_that_never_comes(), seed);
+    fn fault_that_never_fires_changes_nothing(plan in any_scenario(), seed in any::<u64>()) {
+        let pair = run_both(&plan, &plan.with_unfired_fault(), seed);
         prop_assume!(pair.is_some());
         let Some((before, after)) = pair else { unreachable!("assumed") };
         prop_assert_eq!((&before.digest, before.events), (&after.digest, after.events));
@@ -225,17 +229,17 @@ proptest! {
     }
 
     #[test]
-    fn a_cluster_at_rest_loses_nothing(plan in plan(), seed in any::<u64>()) {
-        let ran = try_run(&parsed(&plan.at_rest().toml()), seed);
+    fn idle_cluster_loses_no_requests(plan in any_scenario(), seed in any::<u64>()) {
+        let ran = try_run(&parsed(&plan.idle().toml()), seed);
         prop_assume!(ran.is_some());
         let Some(Finished { outcome, .. }) = ran else { unreachable!("assumed") };
         prop_assert_eq!((outcome.requests.lost, outcome.requests.exposed_s), (0, 0.0), "{:?}", outcome.requests);
     }
 
     #[test]
-    fn a_limit_that_never_binds_changes_nothing(plan in plan(), seed in any::<u64>()) {
-        let plan = plan.unfelt().quick();
-        let pair = pair(&plan, &plan.with_an_ample_limit(), seed);
+    fn unreached_concurrency_limit_changes_nothing(plan in any_scenario(), seed in any::<u64>()) {
+        let plan = plan.without_feedback().with_default_latency();
+        let pair = run_both(&plan, &plan.with_unreached_limit(), seed);
         prop_assume!(pair.is_some());
         let Some((without, with)) = pair else { unreachable!("assumed") };
         prop_assert_eq!(without_requests(&without), without_requests(&with));
@@ -249,9 +253,9 @@ proptest! {
     }
 
     #[test]
-    fn exposure_is_the_same_whether_requests_are_counted_or_simulated_one_by_one(plan in plan(), seed in any::<u64>()) {
-        let plan = plan.unfelt().quick().short();
-        let pair = pair(&plan, &plan.with_single_requests(), seed);
+    fn time_at_risk_agrees_in_interval_and_per_request_modes(plan in any_scenario(), seed in any::<u64>()) {
+        let plan = plan.without_feedback().with_default_latency().with_one_hour_limit();
+        let pair = run_both(&plan, &plan.in_per_request_mode(), seed);
         prop_assume!(pair.is_some());
         let Some((counted, single)) = pair else { unreachable!("assumed") };
         for (client, share) in &counted.requests.by_client {
@@ -262,7 +266,7 @@ proptest! {
     }
 
     #[test]
-    fn a_longer_horizon_changes_nothing_of_a_run_that_ended_before_it(plan in plan(), seed in any::<u64>()) {
+    fn longer_time_limit_does_not_change_a_run_that_ended_early(plan in any_scenario(), seed in any::<u64>()) {
         let before = try_run(&parsed(&plan.toml()), seed);
         prop_assume!(before.is_some());
         let Some(Finished { outcome: before, .. }) = before else { unreachable!("assumed") };

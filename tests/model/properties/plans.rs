@@ -8,7 +8,7 @@ use proptest::sample::select;
 /// The random choices that define a scenario. Node pools, workloads and client groups are named by index: `p0`, `a0`,
 /// `g0`.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub struct RandomScenario {
     masters: u32,
     /// The initial minor version, and whether the upgrade goes to the next minor version instead of a patch version.
     version: (u32, bool),
@@ -45,8 +45,8 @@ struct App {
 impl App {
     /// Whether many of the workload's requests are simulated individually, which makes an hour cost as much as a day
     /// does otherwise.
-    fn is_laborious(&self) -> bool {
-        let felt = self.manners.iter().any(|line| FELT.iter().any(|manner| line.starts_with(manner)));
+    fn is_slow_to_simulate(&self) -> bool {
+        let felt = self.manners.iter().any(|line| LOAD_DEPENDENT.iter().any(|manner| line.starts_with(manner)));
         let singly = |group: &Group| felt || group.settings.iter().any(|line| line.starts_with("mode"));
         let seldom = |group: &Group| group.settings.iter().any(|line| ["rps = 0", "rps = 0.3"].contains(line));
         self.groups.iter().any(|group| singly(group) && !seldom(group))
@@ -81,11 +81,11 @@ const BALANCERS: [&str; 9] =
     ["elb-classic", "nlb", "nlb-ip", "alb", "alb-ip", "google", "google-local", "google-http", "azure"];
 
 /// The API load balancer settings that use a virtual IP, which one control-plane node holds.
-const HELD: [&str; 3] =
+const VIRTUAL_IPS: [&str; 3] =
     ["load_balancer = \"kube-vip\"", "load_balancer = \"keepalived\"", "load_balancer = \"talos-vip\""];
 
-const PLANE: &[&[&str]] = &[
-    &["load_balancer = \"elb-classic\"", "load_balancer = \"nlb\"", HELD[0], HELD[1], HELD[2]],
+const CONTROL_PLANE_SETTINGS: &[&[&str]] = &[
+    &["load_balancer = \"elb-classic\"", "load_balancer = \"nlb\"", VIRTUAL_IPS[0], VIRTUAL_IPS[1], VIRTUAL_IPS[2]],
     &["machine = \"ec2\"", "machine = \"ec2-image\"", "machine = \"in-place\""],
     &["zones = 1", "zones = 2"],
     &["schedulable = true"],
@@ -95,7 +95,7 @@ const PLANE: &[&[&str]] = &[
 ];
 
 /// kOps settings. Those that a kOps version lacks are ignored for that version.
-const SETTINGS: &[&[&str]] = &[
+const KOPS_SETTINGS: &[&[&str]] = &[
     &["start = \"0s\"", "start = \"5m\""],
     &["control_plane_interval = \"0s\"", "control_plane_interval = \"15s\""],
     &["node_interval = \"0s\"", "node_interval = \"4m\""],
@@ -107,13 +107,13 @@ const SETTINGS: &[&[&str]] = &[
     &["cloudonly = true"],
     &["force = true"],
 ];
-const SURGES: &[&[&str]] = &[
+const KOPS_SURGE_SETTINGS: &[&[&str]] = &[
     &["validate_count = 0", "validate_count = 1"],
     &["max_surge = 0", "max_surge = 1", "max_surge = \"100%\""],
     &["max_unavailable = 2", "max_unavailable = \"50%\""],
 ];
 
-const MANNERS: &[&[&str]] = &[
+const WORKLOAD_SETTINGS: &[&[&str]] = &[
     &["pre_stop = \"5s\"", "pre_stop = \"40s\""],
     &["grace = \"0s\"", "grace = \"1s\"", "grace = \"90s\""],
     &["on_sigterm = \"close-idle\"", "on_sigterm = \"drain\"", "on_sigterm = \"ignore\""],
@@ -142,9 +142,9 @@ const MANNERS: &[&[&str]] = &[
 ];
 
 /// Workload settings that make requests affect each other or the time at which a pod exits.
-const FELT: [&str; 3] = ["concurrency", "on_sigterm = \"close-idle\"", "on_sigterm = \"drain\""];
+const LOAD_DEPENDENT: [&str; 3] = ["concurrency", "on_sigterm = \"close-idle\"", "on_sigterm = \"drain\""];
 
-const BUDGETS: &[&str] = &[
+const PDB_RULES: &[&str] = &[
     "{ max_unavailable = 1 }",
     "{ max_unavailable = 0 }",
     "{ min_available = \"100%\" }",
@@ -152,7 +152,7 @@ const BUDGETS: &[&str] = &[
     "{ max_unavailable = \"50%\", unhealthy_pod_eviction = \"AlwaysAllow\" }",
 ];
 
-const CLIENTS: &[&[&str]] = &[
+const CLIENT_SETTINGS: &[&[&str]] = &[
     &["connections = \"kept-alive\"", "connections = \"stream\"", "connections = \"new\""],
     &["pool_size = 1", "streams = 3", "pool = \"last-used\""],
     &["rps = 0", "rps = 0.3", "rps = 60"],
@@ -202,8 +202,9 @@ const FAULTS: &[&str] = &[
     "registry-throttled",
     "dns-down",
 ];
-const WITHOUT_REPAIR: &[&str] = &["pod-delete", "pod-crash", "sandbox-crash", "kubelet-restart", "kube-proxy-restart"];
-const WITHOUT_TARGET: &[&str] = &[
+const FAULTS_WITHOUT_DURATION: &[&str] =
+    &["pod-delete", "pod-crash", "sandbox-crash", "kubelet-restart", "kube-proxy-restart"];
+const FAULTS_WITHOUT_TARGET: &[&str] = &[
     "api-cut",
     "orchestrator-crash",
     "etcd-no-space",
@@ -212,7 +213,7 @@ const WITHOUT_TARGET: &[&str] = &[
     "registry-throttled",
     "dns-down",
 ];
-const OF_MASTERS: &[&str] = &[
+const CONTROL_PLANE_FAULTS: &[&str] = &[
     "etcd-member-stop",
     "api-server-crash",
     "controller-manager-crash",
@@ -229,7 +230,7 @@ const PHASES: &[&str] =
     &["premarked", "cordoned", "draining", "detaching", "transition", "booting", "joining", "gate", "soak"];
 
 /// The strategies that are built on the generic stage runner.
-const MACHINERY: &[&str] = &[
+const STAGED_STRATEGIES: &[&str] = &[
     "kubeadm",
     "kubespray",
     "cluster-api",
@@ -265,9 +266,9 @@ const MACHINERY: &[&str] = &[
 ];
 
 /// Generates a custom upgrade plan from random steps: an optional control-plane stage and a worker stage.
-fn own() -> impl Strategy<Value = Vec<&'static str>> {
-    let masters = prop::option::of(select(MASTER_STAGES));
-    let stage = (select(OWN_STEPS), some_of(OWN_STAGE), some_of(OWN_ENDS));
+fn any_custom_plan() -> impl Strategy<Value = Vec<&'static str>> {
+    let masters = prop::option::of(select(CONTROL_PLANE_STAGES));
+    let stage = (select(WORKER_STEPS), some_of(WORKER_STAGE_SETTINGS), some_of(ERROR_POLICIES));
     let window = prop::option::weighted(0.2, select(&["window_duration = \"30m\"\nwindow_every = \"1h\""][..]));
     (masters, stage, window).prop_map(|(masters, (steps, stage, ends), window)| {
         let mut lines: Vec<&'static str> = window.into_iter().collect();
@@ -279,13 +280,13 @@ fn own() -> impl Strategy<Value = Vec<&'static str>> {
     })
 }
 
-const MASTER_STAGES: &[&str] = &[
+const CONTROL_PLANE_STAGES: &[&str] = &[
     "steps = [\"cordon\", \"move-leader\", \"deregister\", \"drain\", \"terminate\", { gate = [\"node-ready\", \"static-pods\"] }]",
     "at_once = 2\nsteps = [\"cordon\", \"quorum-guard\", \"drain\", \"reboot\", { gate = [\"node-ready\"] }, \"uncordon\"]",
     "steps = [{ swap = [\"etcd\", \"kube-apiserver\"], deadline = \"5m\", rollback = true }, { gate = [\"etcd-spare\"], deadline = \"5m\" }]",
     "lock_period = \"1m\"\nlock_ttl = \"2m\"\nselect = \"all\"\nsteps = [\"reboot\", { gate = [\"node-ready\"] }]",
 ];
-const OWN_STEPS: &[&str] = &[
+const WORKER_STEPS: &[&str] = &[
     "steps = [{ drain = { timeout = \"2m\", on_deadline = \"force\" } }]\nsurge = \"100%\"\npremark = \"cordon\"\nfinish = [{ soak = \"3m\", rollback_after = \"1m\" }, \"retire-old\"]\ncancel_after = \"5m\"",
     "steps = [\"cordon\", { drain = { timeout = \"5m\" } }, \"reimage\", { gate = [\"node-ready\"] }, \"uncordon\"]\nsurge = { per_zone = 1, least = 1 }\nfinish = [\"remove-extras\"]",
     "steps = [{ surge = 1, deadline = \"10m\" }, \"cordon\", \"exclude\", { drain = { delete_after = \"1m\", critical_last = true, skip_wait = \"30s\" } }, \"replace\"]",
@@ -294,7 +295,7 @@ const OWN_STEPS: &[&str] = &[
     "steps = [\"terminate\"]",
     "steps = [{ drain = { delete = true, grace = \"0s\" } }, { wait = \"10s\" }, \"terminate\", { gate = [\"validation\"], deadline = \"15m\" }]",
 ];
-const OWN_STAGE: &[&[&str]] = &[
+const WORKER_STAGE_SETTINGS: &[&[&str]] = &[
     &[
         "at_once = 2",
         "at_once = \"100%\"",
@@ -307,7 +308,7 @@ const OWN_STAGE: &[&[&str]] = &[
     &["together = true"],
     &["before = { gate = [\"api\", \"group-ready\"], deadline = \"5m\" }"],
 ];
-const OWN_ENDS: &[&[&str]] = &[&[
+const ERROR_POLICIES: &[&[&str]] = &[&[
     "on_error = { drain = \"put-back\", api = { retry = \"5s\" } }",
     "on_error = { drain = { quarantine = 1 }, gate = \"ignore\" }",
     "on_error = { drain = \"stop-group\", provision = \"retry\", gate = \"hold\" }",
@@ -315,7 +316,7 @@ const OWN_ENDS: &[&[&str]] = &[&[
 ]];
 
 /// Non-default settings that are specific to one strategy or a few.
-const OF_TOOLS: &[(&str, &[&str])] = &[
+const TOOL_SETTINGS: &[(&str, &[&str])] = &[
     ("gke-blue-green", &["cancel_after = \"4m\"", "batch = 0", "rollback_after = \"20m\"\nrespect_pdb = true"]),
     ("gke-surge", &["maintenance_window_duration = \"4m\"", "drain_limit = \"3m\"\nmax_unavailable = 2"]),
     ("aks-blue-green", &["cancel_after = \"4m\"", "drain_batch_size = \"50%\""]),
@@ -353,34 +354,38 @@ const OF_TOOLS: &[(&str, &[&str])] = &[
 ];
 
 /// Generates a strategy other than kOps: with its defaults, with specific settings, or as a custom plan.
-fn tool() -> impl Strategy<Value = (&'static str, Vec<&'static str>)> {
+fn any_tool() -> impl Strategy<Value = (&'static str, Vec<&'static str>)> {
     let ways: Vec<(&'static str, &'static str)> =
-        OF_TOOLS.iter().flat_map(|(name, ways)| ways.iter().map(move |way| (*name, *way))).collect();
+        TOOL_SETTINGS.iter().flat_map(|(name, ways)| ways.iter().map(move |way| (*name, *way))).collect();
     prop_oneof![
-        select(MACHINERY).prop_map(|name| (name, Vec::new())),
+        select(STAGED_STRATEGIES).prop_map(|name| (name, Vec::new())),
         select(ways).prop_map(|(name, way)| (name, vec![way])),
-        own().prop_map(|lines| ("plan", lines)),
+        any_custom_plan().prop_map(|lines| ("plan", lines)),
     ]
 }
 
 /// Generates a random scenario.
-pub fn plan() -> impl Strategy<Value = Plan> {
+pub fn any_scenario() -> impl Strategy<Value = RandomScenario> {
     let version = (13_u32..=33, any::<bool>());
     let pools = prop::collection::vec((1_u32..=6, 1_u32..=3, select(&["ec2", "ec2-image", "in-place"][..])), 1..=3);
-    let kops = (select(&["kops", "kops-1.30", "kops-1.15", "kops-2018"][..]), some_of(SETTINGS), some_of(SURGES))
+    let kops = (
+        select(&["kops", "kops-1.30", "kops-1.15", "kops-2018"][..]),
+        some_of(KOPS_SETTINGS),
+        some_of(KOPS_SURGE_SETTINGS),
+    )
         .prop_map(|(name, mut settings, surges)| {
             if ["kops", "kops-1.30"].contains(&name) {
                 settings.extend(surges);
             }
             (name, settings)
         });
-    let strategy = prop_oneof![2 => kops, 3 => tool()];
-    let apps = prop::collection::vec(app(), 1..=3);
-    let faults = prop::collection::vec(fault(), 0..=3);
+    let strategy = prop_oneof![2 => kops, 3 => any_tool()];
+    let apps = prop::collection::vec(any_app(), 1..=3);
+    let faults = prop::collection::vec(any_fault(), 0..=3);
     let shared = prop::option::weighted(0.3, select(&["max_unavailable = 1", "min_available = \"90%\""][..]));
-    (1_u32..=5, version, some_of(PLANE), strategy, pools, apps, faults, shared).prop_map(
-        |(masters, version, plane, strategy, pools, apps, faults, shared_budget)| Plan {
-            horizon: if apps.iter().any(App::is_laborious) { 2 * 3600 } else { 6 * 3600 },
+    (1_u32..=5, version, some_of(CONTROL_PLANE_SETTINGS), strategy, pools, apps, faults, shared).prop_map(
+        |(masters, version, plane, strategy, pools, apps, faults, shared_budget)| RandomScenario {
+            horizon: if apps.iter().any(App::is_slow_to_simulate) { 2 * 3600 } else { 6 * 3600 },
             masters,
             version,
             plane,
@@ -399,20 +404,24 @@ pub fn plan() -> impl Strategy<Value = Plan> {
     )
 }
 
-fn app() -> impl Strategy<Value = App> {
-    let groups = prop::collection::vec(group(), 0..=3);
-    let budget = prop::option::of(select(BUDGETS));
+fn any_app() -> impl Strategy<Value = App> {
+    let groups = prop::collection::vec(any_client_group(), 0..=3);
+    let budget = prop::option::of(select(PDB_RULES));
     let pool = prop::option::weighted(0.2, 0_usize..3);
-    (0_u32..=6, some_of(MANNERS), budget, pool, any::<bool>(), groups).prop_map(
+    (0_u32..=6, some_of(WORKLOAD_SETTINGS), budget, pool, any::<bool>(), groups).prop_map(
         |(replicas, manners, budget, pool, balanced, groups)| App { replicas, manners, budget, pool, balanced, groups },
     )
 }
 
-fn group() -> impl Strategy<Value = Group> {
-    (0_u8..4, 0_usize..3, some_of(CLIENTS)).prop_map(|(from, to_app, settings)| Group { from, to_app, settings })
+fn any_client_group() -> impl Strategy<Value = Group> {
+    (0_u8..4, 0_usize..3, some_of(CLIENT_SETTINGS)).prop_map(|(from, to_app, settings)| Group {
+        from,
+        to_app,
+        settings,
+    })
 }
 
-fn fault() -> impl Strategy<Value = Fault> {
+fn any_fault() -> impl Strategy<Value = Fault> {
     let at = prop_oneof![(0_u32..5000).prop_map(Ok), (any::<u8>(), select(PHASES)).prop_map(Err)];
     let lasting = prop::option::of(select(&["10ms", "45s", "20m", "never"][..]));
     (select(FAULTS), any::<u32>(), at, 0_u32..120, lasting).prop_map(|(kind, victim, at, offset, lasting)| Fault {
@@ -424,65 +433,65 @@ fn fault() -> impl Strategy<Value = Fault> {
     })
 }
 
-impl Plan {
+impl RandomScenario {
     /// The same cluster without any traffic.
-    pub fn without_clients(&self) -> Plan {
-        Plan { clients: false, ..self.clone() }
+    pub fn without_clients(&self) -> RandomScenario {
+        RandomScenario { clients: false, ..self.clone() }
     }
 
     /// The same scenario without any way for requests to affect the cluster: no concurrency limits, and no processes
     /// that exit once their requests finish. It has no virtual IP either: after a failover, the first client to
     /// reconnect delays an API server's shutdown, and that can be a kube-proxy, which is simulated only for client
     /// traffic.
-    pub fn unfelt(&self) -> Plan {
-        let mut plan = Plan { queues: false, horizon: 6 * 3600, ..self.clone() };
-        plan.plane.retain(|line| !HELD.contains(line));
+    pub fn without_feedback(&self) -> RandomScenario {
+        let mut plan = RandomScenario { queues: false, horizon: 6 * 3600, ..self.clone() };
+        plan.plane.retain(|line| !VIRTUAL_IPS.contains(line));
         plan
     }
 
     /// The same scenario without the workload settings that start with one of `keys`.
-    fn without(&self, keys: &[&str]) -> Plan {
+    fn without_settings(&self, keys: &[&str]) -> RandomScenario {
         let mut plan = self.clone();
         plan.apps.iter_mut().for_each(|app| app.manners.retain(|line| !keys.iter().any(|key| line.starts_with(key))));
         plan
     }
 
     /// The same scenario with the default latency, so that workloads answer before any client times out.
-    pub fn quick(&self) -> Plan {
-        self.without(&["latency"])
+    pub fn with_default_latency(&self) -> RandomScenario {
+        self.without_settings(&["latency"])
     }
 
     /// The same cluster for ten minutes, without an upgrade, faults or restarts.
-    pub fn at_rest(&self) -> Plan {
-        let mut plan = self.unfelt().quick().without(&["restart_at"]);
+    pub fn idle(&self) -> RandomScenario {
+        let mut plan = self.without_feedback().with_default_latency().without_settings(&["restart_at"]);
         (plan.strategy, plan.faults, plan.horizon) = (("none", Vec::new()), Vec::new(), 600);
         plan.apps.iter_mut().for_each(|app| app.replicas = app.replicas.max(1));
         plan
     }
 
     /// The same scenario with every client group in per-request mode.
-    pub fn with_single_requests(&self) -> Plan {
-        Plan { singly: true, ..self.clone() }
+    pub fn in_per_request_mode(&self) -> RandomScenario {
+        RandomScenario { singly: true, ..self.clone() }
     }
 
     /// The same scenario with a simulated time limit of one hour.
-    pub fn short(&self) -> Plan {
-        Plan { horizon: 3600, ..self.clone() }
+    pub fn with_one_hour_limit(&self) -> RandomScenario {
+        RandomScenario { horizon: 3600, ..self.clone() }
     }
 
     /// The same scenario with a concurrency limit that is never reached.
-    pub fn with_an_ample_limit(&self) -> Plan {
-        Plan { ample: true, ..self.clone() }
+    pub fn with_unreached_limit(&self) -> RandomScenario {
+        RandomScenario { ample: true, ..self.clone() }
     }
 
     /// The same scenario with an extra client group, `a0/added`, before all others.
-    pub fn with_one_more_group(&self) -> Plan {
-        Plan { added: true, ..self.clone() }
+    pub fn with_one_more_group(&self) -> RandomScenario {
+        RandomScenario { added: true, ..self.clone() }
     }
 
     /// The same scenario with a fault that waits for an upgrade phase of a node that is never upgraded.
-    pub fn with_a_fault_that_never_comes(&self) -> Plan {
-        Plan { never: true, ..self.clone() }
+    pub fn with_unfired_fault(&self) -> RandomScenario {
+        RandomScenario { never: true, ..self.clone() }
     }
 
     /// The simulated time limit, in seconds.
@@ -491,8 +500,8 @@ impl Plan {
     }
 
     /// The same scenario with three times the simulated time limit.
-    pub fn with_a_longer_horizon(&self) -> Plan {
-        Plan { horizon: self.horizon * 3, ..self.clone() }
+    pub fn with_a_longer_horizon(&self) -> RandomScenario {
+        RandomScenario { horizon: self.horizon * 3, ..self.clone() }
     }
 
     /// Renders the scenario as TOML.
@@ -510,7 +519,7 @@ impl Plan {
         }
         text.push_str("[[node_pool]]\nname = \"clients\"\ncount = 2\nupgrade = false\nruns_apps = false\nin_load_balancer = false\n");
         for (index, app) in self.apps.iter().enumerate() {
-            self.app(&mut text, index, app);
+            self.write_app(&mut text, index, app);
         }
         if let Some(rule) = self.shared_budget {
             let apps: Vec<String> = (0..self.apps.len()).map(|index| format!("\"a{index}\"")).collect();
@@ -519,16 +528,18 @@ impl Plan {
         let (strategy, settings) = &self.strategy;
         let _ = writeln!(text, "[strategy]\nname = \"{strategy}\"\n{}", settings.join("\n"));
         let _ = writeln!(text, "[limits]\nhorizon = \"{}s\"", self.horizon);
-        self.faults.iter().for_each(|fault| self.fault(&mut text, fault));
+        self.faults.iter().for_each(|fault| self.write_fault(&mut text, fault));
         if self.never {
             text.push_str("[[fault]]\nkind = \"node-power-off\"\ntarget = \"p0-1\"\nat = \"clients-1:transition\"\n");
         }
         text
     }
 
-    fn app(&self, text: &mut String, index: usize, app: &App) {
+    fn write_app(&self, text: &mut String, index: usize, app: &App) {
         let _ = writeln!(text, "[app.a{index}]\nreplicas = {}", app.replicas);
-        for line in app.manners.iter().filter(|line| self.queues || !FELT.iter().any(|felt| line.starts_with(felt))) {
+        for line in
+            app.manners.iter().filter(|line| self.queues || !LOAD_DEPENDENT.iter().any(|felt| line.starts_with(felt)))
+        {
             let _ = writeln!(text, "{line}");
         }
         if self.ample {
@@ -564,7 +575,7 @@ impl Plan {
         }
     }
 
-    fn fault(&self, text: &mut String, fault: &Fault) {
+    fn write_fault(&self, text: &mut String, fault: &Fault) {
         let pool = fault.victim as usize % self.pools.len();
         let machine = format!("p{pool}-{}", fault.victim % self.pools[pool].0 + 1);
         let master = match fault.victim % 4 {
@@ -573,7 +584,7 @@ impl Plan {
             _ => format!("master-{}", fault.victim % self.masters + 1),
         };
         let target = match fault.kind {
-            kind if WITHOUT_TARGET.contains(&kind) => None,
+            kind if FAULTS_WITHOUT_TARGET.contains(&kind) => None,
             "image-crash-loop" | "image-never-ready" => Some(format!("a{}", fault.victim as usize % self.apps.len())),
             "pod-delete" | "pod-crash" | "sandbox-crash" | "memory-kill" => {
                 let app = fault.victim as usize % self.apps.len();
@@ -581,7 +592,7 @@ impl Plan {
                 let Some(pod) = fault.victim.checked_rem(self.apps[app].replicas) else { return };
                 Some(format!("a{app}-{pod}"))
             }
-            kind if OF_MASTERS.contains(&kind) => Some(master),
+            kind if CONTROL_PLANE_FAULTS.contains(&kind) => Some(master),
             _ if fault.victim.is_multiple_of(2) => Some(machine.clone()),
             _ => Some(format!("master-{}", fault.victim % self.masters + 1)),
         };
@@ -598,7 +609,7 @@ impl Plan {
         if let Some(target) = target {
             let _ = writeln!(text, "target = \"{target}\"");
         }
-        if let (Some(lasting), true) = (fault.lasting, !WITHOUT_REPAIR.contains(&fault.kind)) {
+        if let (Some(lasting), true) = (fault.lasting, !FAULTS_WITHOUT_DURATION.contains(&fault.kind)) {
             let _ = writeln!(text, "lasting = \"{lasting}\"");
         }
     }

@@ -5,17 +5,17 @@ use rollproof::sim::outcome::{UpgradeResult, Verdict};
 use rollproof::world::fact::Fact;
 use rollproof::world::ids::NodeId;
 
-use super::{finished, load, run};
+use super::{load, run, simulate};
 
 /// The blue-green strategies, each with its setting for the soak time before the old pool is deleted.
-const TWO_POOLS: [(&str, &str); 3] = [
+const BLUE_GREEN_STRATEGIES: [(&str, &str); 3] = [
     ("gke-blue-green", "node_pool_soak_duration"),
     ("aks-blue-green", "final_soak_duration"),
     ("blue-green-manual", "soak"),
 ];
 
 /// The node of each pod that was bound during the run and is not deleted at the end.
-fn hosts(trace: &Trace) -> Vec<NodeId> {
+fn final_pod_nodes(trace: &Trace) -> Vec<NodeId> {
     let mut hosts = std::collections::BTreeMap::new();
     for record in &trace.records {
         match record.fact {
@@ -32,11 +32,11 @@ fn hosts(trace: &Trace) -> Vec<NodeId> {
 }
 
 #[test]
-fn t8_blue_green_goes_back_in_mid_drain_or_within_its_soak_without_a_new_machine() {
-    for (name, soak) in TWO_POOLS {
+fn blue_green_rolls_back_during_drain_or_soak_without_new_nodes() {
+    for (name, soak) in BLUE_GREEN_STRATEGIES {
         let soak = format!("strategy.{soak}=\"1h\"");
         for when in ["strategy.rollback_after=\"10m\"", "strategy.cancel_after=\"1m\""] {
-            let back = finished(&load("book-ch18", name, &[&soak, when]), 1, true);
+            let back = simulate(&load("book-ch18", name, &[&soak, when]), 1, true);
             assert_eq!(back.outcome.upgrade.result, UpgradeResult::Failed, "{name} {when}");
             let blocker = back.outcome.upgrade.blocker.as_deref().unwrap_or_default();
             assert!(blocker.contains("rolled back"), "{name} {when}: {blocker}");
@@ -49,7 +49,7 @@ fn t8_blue_green_goes_back_in_mid_drain_or_within_its_soak_without_a_new_machine
             assert_eq!(after, 0, "{name} {when} needs no machine");
             // Nodes 0 to 2 are the control plane, 3 to 5 the blue workers, 6 and 7 the clients, 8 to 10 the new control
             // plane, and 11 on the green workers.
-            let hosts = hosts(&trace);
+            let hosts = final_pod_nodes(&trace);
             assert!(!hosts.is_empty() && hosts.iter().all(|node| (3..6).contains(&node.0)), "{name} {when}: {hosts:?}");
             let gone = |fact: Fact| matches!(fact, Fact::MachineStopping { node } if node.0 >= 11);
             assert_eq!(trace.records.iter().filter(|record| gone(record.fact)).count(), 3, "{name} {when}: green goes");
@@ -58,8 +58,8 @@ fn t8_blue_green_goes_back_in_mid_drain_or_within_its_soak_without_a_new_machine
 }
 
 #[test]
-fn t8_once_blue_is_deleted_there_is_no_way_back() {
-    for (name, soak) in TWO_POOLS {
+fn blue_green_cannot_roll_back_once_blue_is_deleted() {
+    for (name, soak) in BLUE_GREEN_STRATEGIES {
         let soak = format!("strategy.{soak}=\"1h\"");
         for when in ["strategy.rollback_after=\"2h\"", "strategy.cancel_after=\"9h\""] {
             let outcome = run(&load("book-ch18", name, &[&soak, when]), 1);
@@ -69,7 +69,7 @@ fn t8_once_blue_is_deleted_there_is_no_way_back() {
 }
 
 #[test]
-fn t8_gke_rolls_back_past_budgets_unless_it_is_told_to_respect_them() {
+fn gke_rollback_ignores_pdbs_unless_respect_pdb_is_set() {
     // Source: gcloud container node-pools rollback, --respect-pdb.
     let lost = |respect: &str| {
         let settings = ["strategy.cancel_after=\"4m\"", respect];
@@ -80,10 +80,10 @@ fn t8_gke_rolls_back_past_budgets_unless_it_is_told_to_respect_them() {
 }
 
 #[test]
-fn an_eks_control_plane_whose_new_servers_do_not_all_come_is_reverted_and_no_node_group_is_touched() {
+fn failed_eks_control_plane_update_rolls_back_before_any_node_group() {
     // Source: EKS user guide, "Update existing cluster to new Kubernetes version".
     let full = "fault=[{ kind = \"zone-capacity\", target = \"zone-3\", at = \"2m\", lasting = \"90m\" }]";
-    let back = finished(&load("book-ch18", "eks-managed", &[full]), 1, true);
+    let back = simulate(&load("book-ch18", "eks-managed", &[full]), 1, true);
     let blocker = back.outcome.upgrade.blocker.as_deref().unwrap_or_default();
     assert!(blocker.contains("masters was rolled back"), "{blocker}");
     let trace = back.trace.expect("it was kept");
@@ -95,7 +95,7 @@ fn an_eks_control_plane_whose_new_servers_do_not_all_come_is_reverted_and_no_nod
 }
 
 #[test]
-fn a_tool_that_dies_in_mid_plan_and_is_started_again_finishes_and_loses_nothing() {
+fn crashed_upgrade_tool_resumes_and_loses_no_requests() {
     let names = [
         "kops",
         "kops-1.15",
@@ -123,7 +123,7 @@ fn a_tool_that_dies_in_mid_plan_and_is_started_again_finishes_and_loses_nothing(
 }
 
 #[test]
-fn a_tool_that_dies_for_good_leaves_the_upgrade_where_it_is() {
+fn upgrade_stalls_if_its_tool_is_never_restarted() {
     let crash = "fault=[{ kind = \"orchestrator-crash\", at = \"5m\", lasting = \"never\" }]";
     let outcome = run(&load("book-ch18", "kops", &[crash]), 1);
     assert_eq!(outcome.upgrade.result, UpgradeResult::Stalled);

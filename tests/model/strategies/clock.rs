@@ -2,13 +2,13 @@
 
 use rollproof::scenario;
 
-use super::{finished, load, names, path, run};
+use super::{load, path, run, simulate, strategy_names};
 
 #[test]
-fn t12_a_seed_gives_one_log_of_events_with_every_strategy() {
-    for name in names() {
+fn same_seed_gives_the_same_trace_with_every_strategy() {
+    for name in strategy_names() {
         let scenario = load("book-ch18", name, &[]);
-        let (one, other) = (finished(&scenario, 7, true), finished(&scenario, 7, true));
+        let (one, other) = (simulate(&scenario, 7, true), simulate(&scenario, 7, true));
         assert_eq!(one.outcome.digest, other.outcome.digest, "{name}");
         assert_eq!(one.trace.map(|trace| trace.records), other.trace.map(|trace| trace.records), "{name}");
         assert_eq!(run(&scenario, 7).digest, one.outcome.digest, "{name}: kept or not");
@@ -16,7 +16,7 @@ fn t12_a_seed_gives_one_log_of_events_with_every_strategy() {
 }
 
 /// When the last control-plane health check of `own-plan` passes, in seconds, with the polling interval `every`.
-fn ends(every: &str, start: &str) -> f64 {
+fn last_health_check_end(every: &str, start: &str) -> f64 {
     let text = std::fs::read_to_string(path("own-plan")).expect("it is shipped").replace("every = \"15s\"", every);
     let own = &[format!("strategy.start=\"{start}\"")];
     let scenario = scenario::parse("own-plan.toml", &text, own, None).unwrap_or_else(|refused| panic!("{refused}"));
@@ -26,10 +26,10 @@ fn ends(every: &str, start: &str) -> f64 {
 }
 
 #[test]
-fn t12_a_gates_period_moves_its_end_by_less_than_itself_a_gate() {
-    let quick = ends("every = \"1s\"", "1m");
+fn polling_delays_each_health_check_by_less_than_one_interval() {
+    let quick = last_health_check_end("every = \"1s\"", "1m");
     for (period, every) in [(7.0, "every = \"7s\""), (15.0, "every = \"15s\""), (40.0, "every = \"40s\"")] {
-        let slow = ends(every, "1m");
+        let slow = last_health_check_end(every, "1m");
         // Each of the three health checks needs two successes, and every failure restarts its polling interval.
         let moved = slow - quick;
         assert!((0.0..3.0 * period).contains(&moved), "{every}: {slow} s and {quick} s");

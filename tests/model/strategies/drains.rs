@@ -2,26 +2,26 @@
 
 use rollproof::sim::outcome::{Outcome, UpgradeResult};
 
-use super::{load, load_own, longest, run};
+use super::{load, load_shipped, longest_phase, run};
 
 /// Permanently powers off a worker during the first worker's upgrade, so that a node of the same group is never Ready
 /// again.
 const DEAD_WORKER: &str =
     "fault=[{ kind = \"node-power-off\", target = \"workers-3\", at = \"workers-1:soak\", lasting = \"never\" }]";
 
-fn seconds_of(outcome: &Outcome, unit: &str, phase: &str) -> f64 {
+fn phase_seconds(outcome: &Outcome, unit: &str, phase: &str) -> f64 {
     let of = outcome.upgrade.steps.iter().filter(|step| step.unit == unit && step.phase == phase);
     of.map(|step| step.end_s.unwrap_or(outcome.sim_seconds) - step.start_s).fold(0.0, f64::max)
 }
 
 #[test]
-fn t3_a_blocked_drain_ends_a_kops_group_after_fifteen_minutes_and_the_next_group_begins() {
+fn kops_abandons_a_blocked_group_after_15_minutes_and_starts_the_next() {
     // Source: kops pkg/instancegroups/instancegroups.go, rollingupdate.go: a drain error is not an "exitable" error.
     let second = "node_pool=[{ name = \"clients\", count = 2, upgrade = false, runs_apps = false, in_load_balancer = false }, \
                   { name = \"a\", count = 1 }, { name = \"b\", count = 1, runs_apps = false }]";
     let outcome = run(&load("stuck-pdb", "kops", &[second]), 1);
     assert_eq!(outcome.upgrade.result, UpgradeResult::Failed, "{:?}", outcome.upgrade.blocker);
-    let drained = seconds_of(&outcome, "a-1", "draining");
+    let drained = phase_seconds(&outcome, "a-1", "draining");
     assert!((900.0..=905.1).contains(&drained), "fifteen minutes and at most one sleep: {drained}");
     let begins = |unit: &str| {
         let step = outcome.upgrade.steps.iter().find(|step| step.unit == unit);
@@ -34,11 +34,11 @@ fn t3_a_blocked_drain_ends_a_kops_group_after_fifteen_minutes_and_the_next_group
 }
 
 #[test]
-fn t4_a_kops_gate_that_never_passes_stops_the_run_within_half_a_minute_of_its_time_out() {
+fn failing_kops_validation_stops_the_upgrade_within_30_s_of_its_timeout() {
     // Source: kops pkg/instancegroups/instancegroups.go, validateClusterWithTimeout.
     let outcome = run(&load("book-ch18", "kops", &[DEAD_WORKER]), 1);
     assert_eq!(outcome.upgrade.result, UpgradeResult::Failed, "{:?}", outcome.upgrade.blocker);
-    let gate = longest(&outcome, "gate");
+    let gate = longest_phase(&outcome, "gate");
     assert!((900.0..=930.0).contains(&gate), "{gate} s");
     // Validation ignores a dead worker in another instance group.
     let other = "node_pool=[{ name = \"a\", count = 1 }, { name = \"workers\", count = 3 }, \
@@ -51,7 +51,7 @@ fn t4_a_kops_gate_that_never_passes_stops_the_run_within_half_a_minute_of_its_ti
 
 /// How a drain ends if a PDB always blocks it: the strategy, its settings, the upgrade's result, and the seconds of
 /// draining (`None` if it never ends). Sources: see `rollproof show NAME` for each strategy.
-const BLOCKED: [(&str, &[&str], UpgradeResult, Option<f64>); 36] = [
+const BLOCKED_DRAIN_RESULTS: [(&str, &[&str], UpgradeResult, Option<f64>); 36] = [
     ("talos-os", &[], UpgradeResult::Failed, Some(300.0)),
     ("talos-os", &["strategy.legacy=true"], UpgradeResult::Completed, Some(300.0)),
     ("talos-os-1.12", &[], UpgradeResult::Completed, Some(300.0)),
@@ -94,8 +94,8 @@ const BLOCKED: [(&str, &[&str], UpgradeResult, Option<f64>); 36] = [
 ];
 
 #[test]
-fn t7_a_blocked_drain_ends_in_each_tools_own_way_at_its_own_time() {
-    for (name, settings, result, after) in BLOCKED {
+fn blocked_drain_ends_with_each_tools_documented_result_and_timeout() {
+    for (name, settings, result, after) in BLOCKED_DRAIN_RESULTS {
         let mut settings = settings.to_vec();
         if name == "kubectl-drain" {
             settings.push("strategy.nodes=\"workers-3\"");
@@ -104,7 +104,7 @@ fn t7_a_blocked_drain_ends_in_each_tools_own_way_at_its_own_time() {
         // eksctl has one timeout for all drains of a group.
         let drains = outcome.upgrade.steps.iter().filter(|step| step.phase == "draining");
         let total = drains.map(|step| step.end_s.unwrap_or(outcome.sim_seconds) - step.start_s).sum();
-        let drained = if name == "eksctl" { total } else { longest(&outcome, "draining") };
+        let drained = if name == "eksctl" { total } else { longest_phase(&outcome, "draining") };
         assert_eq!(outcome.upgrade.result, result, "{name} {settings:?}: {:?}", outcome.upgrade.blocker);
         match after {
             // A blocked eviction is retried after up to 20 s, and a pod that is deleted despite the PDB takes up to its
@@ -123,7 +123,7 @@ fn t7_a_blocked_drain_ends_in_each_tools_own_way_at_its_own_time() {
 }
 
 #[test]
-fn t7_openshift_alone_raises_an_alert_after_an_hour_and_goes_on() {
+fn only_openshift_alerts_after_an_hour_of_blocked_drain() {
     for name in ["openshift-mco", "cluster-api", "karpenter-drift"] {
         let outcome = run(&load("stuck-pdb", name, &[]), 1);
         let alert = outcome.upgrade.remarks.iter().find(|remark| remark.text.starts_with("alert"));
@@ -138,7 +138,7 @@ fn t7_openshift_alone_raises_an_alert_after_an_hour_and_goes_on() {
 }
 
 #[test]
-fn t9_two_budgets_on_a_pod_defeat_every_eviction_and_no_deletion() {
+fn overlapping_pdbs_block_evictions_but_not_deletions() {
     // Source: kubernetes pkg/registry/core/pod/storage/eviction.go.
     let second = "budget=[{ name = \"web-too\", apps = [\"web\"], min_available = 1 }]";
     let ends = [
@@ -178,14 +178,14 @@ fn t9_two_budgets_on_a_pod_defeat_every_eviction_and_no_deletion() {
 
 #[test]
 fn an_upgrade_that_a_pdb_stops_is_reported_as_blocked_by_a_pdb() {
-    let stalled = load_own("stuck-pdb", &[]);
+    let stalled = load_shipped("stuck-pdb", &[]);
     let timed_out = load("stuck-pdb", "kops", &[]);
     let rejected = load("stuck-pdb", "aks-rolling", &["app.web.pdb={ max_unavailable = 0 }"]);
-    let overlapping = load_own("strategies/kubeadm-worst", &[]);
+    let overlapping = load_shipped("strategies/kubeadm-worst", &[]);
     for scenario in [stalled, timed_out, rejected, overlapping] {
         let upgrade = run(&scenario, 1).upgrade;
         assert!(upgrade.is_blocked_by_pdb(), "{}: {:?}", scenario.strategy.name(), upgrade.blocker);
     }
-    let upgrade = run(&load_own("strategies/talos-k8s-worst", &[]), 1).upgrade;
+    let upgrade = run(&load_shipped("strategies/talos-k8s-worst", &[]), 1).upgrade;
     assert!(upgrade.blocker.is_some() && !upgrade.is_blocked_by_pdb(), "{:?}", upgrade.blocker);
 }

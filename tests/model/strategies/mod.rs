@@ -20,7 +20,7 @@ use rollproof::sim::{self, Finished, Watch};
 use rollproof::strategy::CATALOG;
 
 /// Loads a shipped scenario with its own strategy, with overrides.
-fn load_own(name: &str, overrides: &[&str]) -> Scenario {
+fn load_shipped(name: &str, overrides: &[&str]) -> Scenario {
     common::load(name, overrides)
 }
 
@@ -33,7 +33,7 @@ fn load(name: &str, strategy: &str, overrides: &[&str]) -> Scenario {
     }
 }
 
-fn finished(scenario: &Scenario, seed: u64, trace: bool) -> Finished {
+fn simulate(scenario: &Scenario, seed: u64, trace: bool) -> Finished {
     match sim::run(scenario, seed, Watch { trace, ..Watch::default() }) {
         Ok(finished) => finished,
         Err(error) => panic!("{}, seed {seed}: {error}", scenario.strategy.name()),
@@ -41,55 +41,55 @@ fn finished(scenario: &Scenario, seed: u64, trace: bool) -> Finished {
 }
 
 fn run(scenario: &Scenario, seed: u64) -> Outcome {
-    finished(scenario, seed, false).outcome
+    simulate(scenario, seed, false).outcome
 }
 
-fn laws(outcome: &Outcome) -> Vec<&str> {
+fn violated_invariants(outcome: &Outcome) -> Vec<&str> {
     let mut laws: Vec<&str> = outcome.reasons.iter().map(|reason| reason.law.as_str()).collect();
     laws.dedup();
     laws
 }
 
 /// The names of all strategies except `plan`, which needs user-defined stages.
-fn names() -> impl Iterator<Item = &'static str> {
+fn strategy_names() -> impl Iterator<Item = &'static str> {
     CATALOG.iter().map(|strategy| strategy.entry.name).filter(|name| *name != "plan")
 }
 
 /// The invariants that a strategy violates on `book-ch18`, on all seeds or some, with the source that shows that the
 /// real tool does so. Unlisted strategies violate none.
-struct Breaks {
+struct KnownViolations {
     name: &'static str,
     laws: &'static [&'static str],
     always: bool,
     source: &'static str,
 }
 
-const BROKEN: [Breaks; 6] = [
-    Breaks {
+const KNOWN_VIOLATIONS: [KnownViolations; 6] = [
+    KnownViolations {
         name: "in-place-no-drain",
         laws: &["no-exposure", "no-loss"],
         always: true,
         source: "kubernetes pkg/controller/nodelifecycle: endpoints stay until a node's grace period is over",
     },
-    Breaks {
+    KnownViolations {
         name: "big-bang",
         laws: &["etcd-quorum", "no-exposure", "no-loss"],
         always: true,
         source: "etcd FAQ, \"What is failure tolerance?\"; kops issue 7315",
     },
-    Breaks {
+    KnownViolations {
         name: "masters-parallel",
         laws: &["etcd-quorum"],
         always: true,
         source: "etcd FAQ, \"What is failure tolerance?\": three members spare one",
     },
-    Breaks {
+    KnownViolations {
         name: "delete-drain",
         laws: &["budget", "no-exposure", "no-loss"],
         always: true,
         source: "kubectl pkg/cmd/drain/drain.go, --disable-eviction: bypasses budgets",
     },
-    Breaks {
+    KnownViolations {
         name: "kubespray",
         laws: &["version-skew"],
         always: true,
@@ -97,7 +97,7 @@ const BROKEN: [Breaks; 6] = [
     },
     // OpenShift upgrades its pools in parallel. If the node of the leading kube-controller-manager reboots while a
     // worker is drained, endpoints are stale until the lease fails over, which can outlast the preStop hook.
-    Breaks {
+    KnownViolations {
         name: "openshift-mco",
         laws: &["no-exposure", "no-loss"],
         always: false,
@@ -105,25 +105,25 @@ const BROKEN: [Breaks; 6] = [
     },
 ];
 
-fn may_break(name: &str) -> &'static [&'static str] {
-    BROKEN.iter().find(|breaks| breaks.name == name).map_or(&[], |breaks| breaks.laws)
+fn allowed_violations(name: &str) -> &'static [&'static str] {
+    KNOWN_VIOLATIONS.iter().find(|breaks| breaks.name == name).map_or(&[], |breaks| breaks.laws)
 }
 
 #[test]
-fn every_strategy_ends_on_the_book_with_a_verdict_and_breaks_no_law_but_its_own() {
-    for name in names() {
+fn every_strategy_completes_with_only_its_known_violations() {
+    for name in strategy_names() {
         let scenario = load("book-ch18", name, &[]);
         for seed in 1..=3 {
             let outcome = run(&scenario, seed);
             assert_conserved(&outcome);
             assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{name}: {:?}", outcome.upgrade.blocker);
-            let found = laws(&outcome);
+            let found = violated_invariants(&outcome);
             assert!(
-                found.iter().all(|law| may_break(name).contains(law)),
+                found.iter().all(|law| allowed_violations(name).contains(law)),
                 "{name}, seed {seed}: {:?}",
                 outcome.reasons
             );
-            let bad = BROKEN.iter().find(|breaks| breaks.name == name);
+            let bad = KNOWN_VIOLATIONS.iter().find(|breaks| breaks.name == name);
             assert!(
                 bad.is_none_or(|breaks| !breaks.always) || outcome.verdict == Verdict::Refuted,
                 "{name}, seed {seed}"
@@ -135,41 +135,42 @@ fn every_strategy_ends_on_the_book_with_a_verdict_and_breaks_no_law_but_its_own(
 
 /// The environment variable `SEEDS` overrides the number of seeds.
 #[test]
-fn a_hundred_seeds_of_every_strategy_give_a_verdict_and_break_the_laws_that_are_listed_with_a_source() {
+fn violations_over_100_seeds_are_exactly_the_known_ones() {
     let seeds: u64 = std::env::var("SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(100);
     let mut wrong = String::new();
-    for name in names() {
+    for name in strategy_names() {
         let scenario = load("book-ch18", name, &[]);
         let mut broken = BTreeSet::new();
         for seed in 1..=seeds {
             let outcome = run(&scenario, seed);
             assert_conserved(&outcome);
             assert_ne!(outcome.verdict, Verdict::Undecided, "{name}, seed {seed}: {:?}", outcome.reasons);
-            let found = laws(&outcome);
+            let found = violated_invariants(&outcome);
             assert!(
-                found.iter().all(|law| may_break(name).contains(law)),
+                found.iter().all(|law| allowed_violations(name).contains(law)),
                 "{name}, seed {seed}: {:?}",
                 outcome.reasons
             );
             broken.extend(found.into_iter().map(str::to_owned));
         }
         // A listed invariant that no seed violates would hide a future regression.
-        if broken.iter().ne(may_break(name)) {
-            let source = BROKEN.iter().find(|breaks| breaks.name == name).map_or("no source", |breaks| breaks.source);
-            wrong += &format!("{name}: {broken:?}, listed {:?} ({source})\n", may_break(name));
+        if broken.iter().ne(allowed_violations(name)) {
+            let source =
+                KNOWN_VIOLATIONS.iter().find(|breaks| breaks.name == name).map_or("no source", |breaks| breaks.source);
+            wrong += &format!("{name}: {broken:?}, listed {:?} ({source})\n", allowed_violations(name));
         }
     }
     assert!(wrong.is_empty(), "{wrong}");
 }
 
 /// The duration of the longest step in this phase, in seconds.
-fn longest(outcome: &Outcome, phase: &str) -> f64 {
+fn longest_phase(outcome: &Outcome, phase: &str) -> f64 {
     let spans = outcome.upgrade.steps.iter().filter(|step| step.phase == phase);
     spans.map(|step| step.end_s.unwrap_or(outcome.sim_seconds) - step.start_s).fold(0.0, f64::max)
 }
 
 #[test]
-fn t10_one_replica_leaves_a_gap_and_a_hook_longer_than_propagation_leaves_none() {
+fn single_replica_has_an_outage_and_a_long_prestop_hook_prevents_loss() {
     let single = run(&load("single-replica", "gke-surge", &[]), 1);
     assert!(single.requests.longest_outage_s > 5.0, "{}", single.requests.longest_outage_s);
     let hasty = run(&load("no-prestop", "gke-surge", &[]), 1);
@@ -180,7 +181,7 @@ fn t10_one_replica_leaves_a_gap_and_a_hook_longer_than_propagation_leaves_none()
 }
 
 #[test]
-fn an_own_plan_holds_and_its_mistakes_are_found_where_they_stand() {
+fn custom_plan_holds_and_invalid_edits_of_it_are_rejected() {
     let text = std::fs::read_to_string(path("own-plan")).expect("it is shipped");
     let scenario = scenario::parse("own-plan.toml", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"));
     for seed in 1..=10 {

@@ -9,10 +9,10 @@ use std::path::PathBuf;
 use rollproof::sim::outcome::Verdict;
 use rollproof::strategy::CATALOG;
 
-use super::{laws, load_own, run};
+use super::{load_shipped, run, violated_invariants};
 
 /// A strategy's name as it appears in scenario file names, with dashes instead of dots.
-fn as_name(strategy: &str) -> String {
+fn scenario_prefix(strategy: &str) -> String {
     strategy.replace('.', "-")
 }
 
@@ -23,19 +23,19 @@ struct Expected {
     said: Vec<String>,
 }
 
-fn folder() -> PathBuf {
+fn scenarios_dir() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("scenarios/strategies")
 }
 
-fn shipped() -> Vec<String> {
-    let files = std::fs::read_dir(folder()).expect("the folder is there").flatten();
+fn scenario_names() -> Vec<String> {
+    let files = std::fs::read_dir(scenarios_dir()).expect("the folder is there").flatten();
     let mut names: Vec<String> = files.filter_map(|file| Some(file.path().file_stem()?.to_str()?.to_owned())).collect();
     names.sort();
     names
 }
 
-fn expected(name: &str) -> Expected {
-    let text = std::fs::read_to_string(folder().join(format!("{name}.toml"))).expect("it is there");
+fn parse_expectation(name: &str) -> Expected {
+    let text = std::fs::read_to_string(scenarios_dir().join(format!("{name}.toml"))).expect("it is there");
     let comment: Vec<&str> = text.lines().take_while(|line| line.starts_with('#')).collect();
     let comment = comment.iter().map(|line| line.trim_start_matches(['#', ' '])).collect::<Vec<_>>().join(" ");
     let (_, claim) = comment.split_once("Expected: ").unwrap_or_else(|| panic!("{name} expects something"));
@@ -47,10 +47,10 @@ fn expected(name: &str) -> Expected {
 }
 
 #[test]
-fn each_strategy_is_shown_at_its_best_and_at_its_worst() {
-    let names = shipped();
+fn each_strategy_has_a_best_case_and_a_worst_case_scenario() {
+    let names = scenario_names();
     for strategy in CATALOG.iter().map(|strategy| strategy.entry.name) {
-        let is_shown = |end: &str| names.contains(&format!("{}-{end}", as_name(strategy)));
+        let is_shown = |end: &str| names.contains(&format!("{}-{end}", scenario_prefix(strategy)));
         match strategy {
             // These are not upgrade tools. Custom plans are covered by `scenarios/own-plan.toml`.
             "none" | "by-hand" | "kubectl-drain" | "plan" => {}
@@ -64,14 +64,18 @@ fn each_strategy_is_shown_at_its_best_and_at_its_worst() {
 #[test]
 fn every_scenario_of_a_strategy_ends_as_its_comment_says() {
     let mut wrong = String::new();
-    for name in shipped() {
-        let claim = expected(&name);
+    for name in scenario_names() {
+        let claim = parse_expectation(&name);
         assert!(claim.holds == claim.laws.is_empty(), "{name} expects neither `holds` nor `refuted (LAWS)`");
-        let scenario = load_own(&format!("strategies/{name}"), &[]);
-        assert!(name.starts_with(&as_name(scenario.strategy.name())), "{name} is about {}", scenario.strategy.name());
+        let scenario = load_shipped(&format!("strategies/{name}"), &[]);
+        assert!(
+            name.starts_with(&scenario_prefix(scenario.strategy.name())),
+            "{name} is about {}",
+            scenario.strategy.name()
+        );
         for seed in 1..=2 {
             let outcome = run(&scenario, seed);
-            let broken: BTreeSet<String> = laws(&outcome).into_iter().map(str::to_owned).collect();
+            let broken: BTreeSet<String> = violated_invariants(&outcome).into_iter().map(str::to_owned).collect();
             let blocker = outcome.upgrade.blocker.clone().unwrap_or_default();
             let remarks: Vec<&str> = outcome.upgrade.remarks.iter().map(|remark| remark.text.as_str()).collect();
             let told = |said: &&String| {

@@ -15,7 +15,7 @@ fn transcript(name: &str) -> String {
 }
 
 #[test]
-fn each_tool_takes_its_steps_in_its_own_order() {
+fn upgrade_steps_match_each_tools_snapshot() {
     for name in ["karpenter-expiration", "aks-auto-upgrade", "eksctl", "kubeone", "microk8s"] {
         insta::assert_snapshot!(name, transcript(name));
     }

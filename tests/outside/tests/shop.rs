@@ -6,7 +6,7 @@ use rollproof::cases::cases_of;
 use rollproof::{Fault, Verdict};
 
 #[test]
-fn the_shop_keeps_one_pod_and_not_two_of_two() {
+fn two_replicas_keep_one_pod_ready_but_not_both() {
     let plan = shop(3, 2).build().expect("it is valid");
     let holds = plan.clone().with_law(keeps(1)).run(1).expect("it runs");
     assert_eq!(holds.verdict, Verdict::Holds, "{:?}", holds.reasons);
@@ -16,7 +16,7 @@ fn the_shop_keeps_one_pod_and_not_two_of_two() {
 }
 
 #[test]
-fn the_teams_own_roll_keeps_two_of_three_pods_one_by_one_and_not_two_by_two() {
+fn custom_strategy_keeps_two_pods_only_with_one_worker_at_a_time() {
     let roll = |at_once: u32| {
         let plan = shop(4, 3).own_strategy(&ROLL).set(&format!("strategy.workers_at_once={at_once}"));
         plan.set("app.shop.pdb.max_unavailable=2").law(keeps(2)).build().expect("it is valid")

@@ -33,7 +33,7 @@ fn sarif_has_a_result_for_each_finding_at_its_workload() {
 }
 
 #[test]
-fn metrics_are_read_back_with_the_runs_figures() {
+fn openmetrics_output_parses_and_matches_the_run() {
     let text = written("openmetrics", "metrics.txt");
     assert!(text.ends_with("\n# EOF\n"));
     let lines = text.lines().map(|line| Ok(line.to_owned()));

@@ -9,7 +9,7 @@ fn schema() -> Json {
 }
 
 #[test]
-fn what_runs_write_is_valid_by_the_schema() {
+fn run_results_conform_to_the_schema() {
     let schema = jsonschema::validator_for(&schema()).expect("it is a JSON Schema");
     let hidden = ["strategy={ name = \"gke-surge\" }"];
     let refuted = ["app.web.pre_stop=\"0s\"", "app.web.on_sigterm=\"exit\""];
@@ -24,7 +24,7 @@ fn what_runs_write_is_valid_by_the_schema() {
 }
 
 #[test]
-fn what_lacks_a_key_or_has_a_wrong_verdict_is_no_result() {
+fn schema_rejects_missing_keys_and_invalid_values() {
     let schema = jsonschema::validator_for(&schema()).expect("it is a JSON Schema");
     let sound = result("book-ch18", &[]);
     for key in sound.as_object().expect("an object").keys() {

@@ -20,7 +20,7 @@ fn parses(text: &str) -> bool {
 }
 
 #[test]
-fn the_schema_names_the_wrong_key_where_a_name_decides_which_there_are() {
+fn schema_errors_name_the_wrong_key_in_tagged_tables() {
     let schema = jsonschema::validator_for(&schema()).expect("it is a JSON Schema");
     let told = |table: &str| -> Vec<String> {
         let text = format!("schema = 1\ncluster.version = {{ from = '1.14.10', to = '1.15.7' }}\n{table}");
@@ -57,7 +57,7 @@ fn the_schema_names_the_wrong_key_where_a_name_decides_which_there_are() {
 }
 
 #[test]
-fn the_schema_takes_versions_as_the_reader_does() {
+fn schema_accepts_the_same_versions_as_the_parser() {
     let schema = jsonschema::validator_for(&schema()).expect("it is a JSON Schema");
     for to in ["1.15.7", "1.15", "v1.15.7", "1.15.7-eks-113cf36", "v1.15.7+k3s1", "1", "1.15.x", "latest", ""] {
         let text = format!("schema = 1\ncluster.version = {{ from = '1.14.10', to = '{to}' }}\nstrategy.name = 'kops'");

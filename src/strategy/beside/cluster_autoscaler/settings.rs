@@ -4,7 +4,7 @@ use crate::base::Span;
 use crate::config::{Entry, Kind, Setting};
 use crate::strategy::beside::setting;
 
-pub(super) static RECORD: Entry = Entry {
+pub(super) static ENTRY: Entry = Entry {
     name: "cluster-autoscaler",
     about: "Cluster Autoscaler: adds nodes for unschedulable pods and removes underutilized nodes.",
     details: "The Cluster Autoscaler manages the node pools that have a `max_size`. On every scan it looks for Pending \
@@ -23,12 +23,12 @@ pub(super) static RECORD: Entry = Entry {
 };
 
 const FAQ: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md";
-const SPAN: Kind = Kind::Duration { min: Span::secs(1), max: Span::mins(24 * 60) };
+const DURATION: Kind = Kind::Duration { min: Span::secs(1), max: Span::mins(24 * 60) };
 
 static SETTINGS: [Setting; 13] = [
     setting(
         "scan_interval",
-        SPAN,
+        DURATION,
         "\"10s\"",
         "How often the autoscaler checks whether to scale up or down (--scan-interval).",
         FAQ,
@@ -50,42 +50,42 @@ static SETTINGS: [Setting; 13] = [
     ),
     setting(
         "unneeded_time",
-        SPAN,
+        DURATION,
         "\"10m\"",
         "How long a node must be unneeded before it is removed (--scale-down-unneeded-time).",
         FAQ,
     ),
     setting(
         "unready_time",
-        SPAN,
+        DURATION,
         "\"20m\"",
         "How long a NotReady node must be unneeded before it is removed (--scale-down-unready-time).",
         FAQ,
     ),
     setting(
         "delay_after_add",
-        SPAN,
+        DURATION,
         "\"10m\"",
         "How long scale-down is paused after a scale-up (--scale-down-delay-after-add).",
         FAQ,
     ),
     setting(
         "delay_after_failure",
-        SPAN,
+        DURATION,
         "\"3m\"",
         "How long scale-down is paused after a failed scale-down (--scale-down-delay-after-failure).",
         FAQ,
     ),
     setting(
         "max_graceful_termination",
-        SPAN,
+        DURATION,
         "\"600s\"",
         "Maximum termination grace period for a pod during scale-down (--max-graceful-termination-sec).",
         FAQ,
     ),
     setting(
         "max_pod_eviction_time",
-        SPAN,
+        DURATION,
         "\"2m\"",
         "How long to retry an eviction that a PodDisruptionBudget blocks before the node's scale-down fails \
          (--max-pod-eviction-time).",
@@ -93,7 +93,7 @@ static SETTINGS: [Setting; 13] = [
     ),
     setting(
         "max_node_provision_time",
-        SPAN,
+        DURATION,
         "\"15m\"",
         "How long a new instance may take to register as a node before it is abandoned (--max-node-provision-time).",
         FAQ,
@@ -108,7 +108,7 @@ static SETTINGS: [Setting; 13] = [
     ),
     setting(
         "system_pod_timeout",
-        SPAN,
+        DURATION,
         "\"1h\"",
         "How long after its creation a kube-system pod blocks scale-down of its node \
          (--blocking-system-pod-distruption-timeout).",

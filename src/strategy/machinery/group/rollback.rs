@@ -1,10 +1,10 @@
 //! The states of a node group that is rolling back.
 
-use super::{GroupRun, Left, State};
+use super::{GroupAbort, GroupRun, State};
 use crate::strategy::machinery::arrival::Group;
-use crate::strategy::machinery::back;
-use crate::strategy::machinery::sweep::Sweep;
-use crate::strategy::machinery::unit::UnitRun;
+use crate::strategy::machinery::command_batch::CommandBatch;
+use crate::strategy::machinery::node_upgrade::NodeUpgrade;
+use crate::strategy::machinery::rollback_steps;
 use crate::strategy::turn::Turn;
 use crate::world::ids::NodeId;
 use crate::world::messages::fact::StepPhase;
@@ -22,7 +22,7 @@ impl GroupRun {
     /// its old ones.
     pub(in crate::strategy::machinery) fn follow_rollback(&mut self, turn: &mut Turn<'_, '_>) {
         let has_old_nodes = !self.retired && self.selected.iter().all(|node| turn.seen.instance(*node).running);
-        if self.state.goes_forward() && has_old_nodes && !self.extras.is_empty() {
+        if self.state.is_upgrading() && has_old_nodes && !self.extras.is_empty() {
             self.state = self.cancel("another node group was rolled back", turn);
         }
     }
@@ -32,11 +32,11 @@ impl GroupRun {
         if let State::FinishSoak { .. } = self.state {
             turn.end(self.group.unit(), StepPhase::Soak);
         }
-        self.go_back(why, turn)
+        self.start_rollback(why, turn)
     }
 
     /// Starts the rollback by returning the old nodes to service.
-    pub(super) fn go_back(&mut self, why: &str, turn: &mut Turn<'_, '_>) -> State {
+    pub(super) fn start_rollback(&mut self, why: &str, turn: &mut Turn<'_, '_>) -> State {
         turn.remark(format!("rolling back: {why}"));
         why.clone_into(&mut self.goes_back);
         self.pending.clear();
@@ -45,18 +45,22 @@ impl GroupRun {
         }
         turn.begin(self.group.unit(), StepPhase::Rollback);
         let new: Vec<NodeId> = match self.group {
-            Group::Masters => back::masters(turn),
+            Group::Masters => rollback_steps::revert_control_plane(turn),
             Group::Workers(_) | Group::AllWorkers | Group::Everything => {
                 self.extras.iter().filter_map(|machine| machine.node(turn.seen)).collect()
             }
         };
-        let orders = if self.group == Group::Masters { Vec::new() } else { back::orders(&self.selected, &new, turn) };
+        let orders = if self.group == Group::Masters {
+            Vec::new()
+        } else {
+            rollback_steps::restore_commands(&self.selected, &new, turn)
+        };
         self.pending = new.into_iter().collect();
-        State::Uncordon(Sweep::of(orders, turn))
+        State::Uncordon(CommandBatch::of(orders, turn))
     }
 
     /// Starts removing the next new node during a rollback, or ends the rollback if none is left.
-    pub(super) fn back(&mut self, turn: &mut Turn<'_, '_>) -> Option<State> {
+    pub(super) fn roll_back_next_node(&mut self, turn: &mut Turn<'_, '_>) -> Option<State> {
         self.running.retain(|unit| unit.result().is_none());
         if !self.running.is_empty() {
             return None;
@@ -64,9 +68,9 @@ impl GroupRun {
         let Some(node) = self.pending.pop_front() else {
             turn.end(self.group.unit(), StepPhase::Rollback);
             let text = format!("node group {} was rolled back: {}", self.group.name(turn.seen), self.goes_back);
-            return Some(State::Over(Err(Left { text, stops: true })));
+            return Some(State::Over(Err(GroupAbort { text, stops: true })));
         };
-        self.running.push(UnitRun::new(node, turn.now()));
+        self.running.push(NodeUpgrade::new(node, turn.now()));
         Some(State::Back)
     }
 }

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use super::client::silence_found_after;
+use super::client::dead_connection_timeout_of;
 use super::{Api, ApiEvent};
 use crate::base::{Id, Name, Span, Time, Version};
 use crate::world::behaviour::Behaviour;
@@ -21,7 +21,7 @@ use crate::world::tables::serving::Serving;
 
 /// The state of one API server's connection to one webhook's backend.
 #[derive(Clone, Copy, Debug, Default)]
-struct Line {
+struct WebhookConnection {
     /// The backend pod of the current HTTP/2 connection.
     pod: Option<PodId>,
     /// Until when the API server keeps using a connection that has silently died.
@@ -43,14 +43,14 @@ pub struct Refusing {
 
 /// The connections of all API servers to webhook backends, and the webhooks that are currently blocking writes.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Admission {
-    lines: BTreeMap<(MasterId, WebhookId), Line>,
+pub(super) struct AdmissionState {
+    lines: BTreeMap<(MasterId, WebhookId), WebhookConnection>,
     refusing: BTreeMap<WebhookId, Refusing>,
 }
 
 /// A failed webhook call for a write. `ignored` is set if the webhook's `failurePolicy` is `Ignore`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Failed {
+pub struct FailedWebhookCall {
     webhook: WebhookId,
     loss: Loss,
     ignored: bool,
@@ -58,7 +58,7 @@ pub struct Failed {
 
 /// Returns the operation and resource of a write as named in webhook rules, or `None` if the model never sends it to
 /// webhooks. Leader election Leases are excluded because their renewals are not simulated as individual writes.
-pub fn kind(change: &Change, ctx: &Ctx<'_>) -> Option<(&'static str, &'static str)> {
+pub fn operation_and_resource(change: &Change, ctx: &Ctx<'_>) -> Option<(&'static str, &'static str)> {
     Some(match change {
         Change::CreatePod { .. } | Change::CreatePodAt { .. } => ("CREATE", "pods"),
         Change::Bind { .. } => ("CREATE", "pods/binding"),
@@ -91,7 +91,7 @@ pub fn kind(change: &Change, ctx: &Ctx<'_>) -> Option<(&'static str, &'static st
 
 /// Returns the workload whose namespace contains the written object. Returns `None` for writes that belong to no
 /// workload, which a `namespaceSelector` never excludes.
-fn namespace(change: &Change, ctx: &Ctx<'_>) -> Option<AppId> {
+fn owning_workload(change: &Change, ctx: &Ctx<'_>) -> Option<AppId> {
     match change {
         Change::CreatePod { set } | Change::CreatePodAt { set, .. } | Change::ScaleSet { set, .. } => {
             Some(ctx.store.sets().now(*set).app)
@@ -127,7 +127,7 @@ fn namespace(change: &Change, ctx: &Ctx<'_>) -> Option<AppId> {
 
 /// Returns the pods to which the node's kube-proxy rules route the webhook's Service, or `None` if the node has no
 /// rules yet.
-fn backends(spec: &WebhookSpec, node: NodeId, version: Version, ctx: &Ctx<'_>) -> Option<Vec<PodId>> {
+fn webhook_backends(spec: &WebhookSpec, node: NodeId, version: Version, ctx: &Ctx<'_>) -> Option<Vec<PodId>> {
     let rules = ctx.rules.revision(node);
     if rules.0 == 0 {
         return None;
@@ -145,14 +145,14 @@ fn backends(spec: &WebhookSpec, node: NodeId, version: Version, ctx: &Ctx<'_>) -
 impl Api {
     /// Calls the webhooks that match a write that has just reached its API server. Returns false if none match, in
     /// which case the write can proceed immediately.
-    pub(super) fn asks_webhooks(&mut self, id: RequestId, ctx: &mut Ctx<'_>) -> bool {
+    pub(super) fn start_admission(&mut self, id: RequestId, ctx: &mut Ctx<'_>) -> bool {
         if ctx.spec.webhooks.is_empty() {
             return false;
         }
         let Some(pending) = self.requests.get_mut(id) else { return false };
         let (server, change) = (pending.server, pending.change.clone());
-        let Some(write) = kind(&change, ctx) else { return false };
-        let of = namespace(&change, ctx);
+        let Some(write) = operation_and_resource(&change, ctx) else { return false };
+        let of = owning_workload(&change, ctx);
         let asked = |spec: &WebhookSpec| {
             spec.rules.iter().any(|rule| rule.matches(write.0, write.1))
                 && !of.is_some_and(|app| spec.exempt.contains(&app))
@@ -162,7 +162,7 @@ impl Api {
         if asked.is_empty() {
             return false;
         }
-        let (wait, failed) = self.ask_all(server, &asked, write, ctx);
+        let (wait, failed) = self.call_webhooks(server, &asked, write, ctx);
         if let Some(pending) = self.requests.get_mut(id) {
             (pending.admitting, pending.failed) = (true, failed);
         }
@@ -172,18 +172,18 @@ impl Api {
 
     /// Calls the mutating webhooks in sequence and then the validating webhooks in parallel. Returns the total duration
     /// and the failed calls.
-    fn ask_all(
+    fn call_webhooks(
         &mut self,
         server: MasterId,
         asked: &[WebhookId],
         write: (&'static str, &'static str),
         ctx: &mut Ctx<'_>,
-    ) -> (Span, Vec<Failed>) {
+    ) -> (Span, Vec<FailedWebhookCall>) {
         let (mut wait, mut failed) = (Span::ZERO, Vec::new());
         let (mutating, validating): (Vec<WebhookId>, Vec<WebhookId>) =
             asked.iter().partition(|webhook| ctx.spec.webhooks[**webhook].mutating);
         for webhook in mutating {
-            let (took, failure) = self.ask(server, webhook, write, ctx);
+            let (took, failure) = self.call_and_record_webhook(server, webhook, write, ctx);
             wait += took;
             failed.extend(failure);
             if failure.is_some_and(|failure| !failure.ignored) {
@@ -192,22 +192,22 @@ impl Api {
         }
         let mut longest = Span::ZERO;
         for webhook in validating {
-            let (took, failure) = self.ask(server, webhook, write, ctx);
+            let (took, failure) = self.call_and_record_webhook(server, webhook, write, ctx);
             longest = longest.max(took);
             failed.extend(failure);
         }
         (wait + longest, failed)
     }
 
-    fn ask(
+    fn call_and_record_webhook(
         &mut self,
         server: MasterId,
         webhook: WebhookId,
         write: (&'static str, &'static str),
         ctx: &mut Ctx<'_>,
-    ) -> (Span, Option<Failed>) {
+    ) -> (Span, Option<FailedWebhookCall>) {
         let spec = &ctx.spec.webhooks[webhook];
-        let (took, loss) = self.call(server, webhook, spec, ctx);
+        let (took, loss) = self.simulate_webhook_call(server, webhook, spec, ctx);
         let Some(loss) = loss else {
             self.admission.refusing.remove(&webhook);
             return (took, None);
@@ -215,11 +215,11 @@ impl Api {
         if spec.fails {
             self.admission.refusing.insert(webhook, Refusing { webhook, loss, write });
         }
-        (took, Some(Failed { webhook, loss, ignored: !spec.fails }))
+        (took, Some(FailedWebhookCall { webhook, loss, ignored: !spec.fails }))
     }
 
     /// Simulates one webhook call. Returns its duration and, if it fails, the cause.
-    fn call(
+    fn simulate_webhook_call(
         &mut self,
         server: MasterId,
         webhook: WebhookId,
@@ -244,7 +244,7 @@ impl Api {
         let kept = line.pod.take().filter(|pod| !ctx.store.pods().now(*pod).gone);
         if let Some(pod) = kept {
             if !reached(pod) {
-                line.dead_until = Some(ctx.now + silence_found_after(version));
+                line.dead_until = Some(ctx.now + dead_connection_timeout_of(version));
                 return (spec.timeout, Some(Loss::BlackHole));
             }
             if ctx.serving.answers(pod) {
@@ -252,7 +252,7 @@ impl Api {
                 return answered(&mut draw);
             }
         }
-        let Some(backends) = backends(spec, node, version, ctx) else {
+        let Some(backends) = webhook_backends(spec, node, version, ctx) else {
             // Without a kube-proxy rule, packets to the Service's cluster IP get no response.
             return (spec.timeout, Some(Loss::BlackHole));
         };
@@ -274,18 +274,18 @@ impl Api {
     }
 
     /// Completes admission after all webhooks have responded or timed out: rejects the write or passes it to etcd.
-    pub(super) fn admitted(&mut self, id: RequestId, ctx: &mut Ctx<'_>) {
+    pub(super) fn finish_admission(&mut self, id: RequestId, ctx: &mut Ctx<'_>) {
         let Some(pending) = self.requests.get_mut(id) else { return };
         pending.admitting = false;
         let (server, failed) = (pending.server, std::mem::take(&mut pending.failed));
         let refused = failed.iter().any(|failed| !failed.ignored);
-        for Failed { webhook, loss, ignored } in failed {
+        for FailedWebhookCall { webhook, loss, ignored } in failed {
             ctx.note(Fact::WebhookFailed { webhook, master: server, loss, ignored });
         }
         if refused {
-            return self.fails(id, ApiError::Webhook, ctx);
+            return self.fail_request(id, ApiError::Webhook, ctx);
         }
-        self.proposes(id, ctx);
+        self.propose_to_etcd(id, ctx);
     }
 
     /// Returns the webhooks that are currently blocking writes because their backends do not respond.

@@ -19,17 +19,17 @@ pub const TCP_GIVES_UP: Span = Span::millis(924_600);
 pub(super) const DIAL_TIMEOUT: Span = Span::secs(30);
 /// A reflector's initial reconnect backoff. It doubles after each failure and has up to 100% jitter.
 /// Source: client-go `tools/cache/reflector.go`.
-const REDIAL_BASE: Span = Span::millis(800);
+const RECONNECT_BACKOFF_BASE: Span = Span::millis(800);
 /// A reflector's maximum reconnect backoff, before jitter.
-const REDIAL_MAX: Span = Span::secs(30);
+const RECONNECT_BACKOFF_MAX: Span = Span::secs(30);
 /// A reflector's fixed reconnect interval before 1.18. Source: client-go `tools/cache/reflector.go`, `period`.
-const REDIAL_PLAIN: Span = Span::secs(1);
+const LEGACY_RECONNECT_INTERVAL: Span = Span::secs(1);
 /// Timeout of one kubelet heartbeat attempt. Source: kubelet `cmd/kubelet/app/server.go` (the heartbeat client's
 /// timeout equals the status update frequency).
 const HEARTBEAT_TIMEOUT: Span = Span::secs(10);
 /// Number of failed attempts of one heartbeat after which the kubelet closes its connections.
 /// Source: kubernetes PR 63492.
-const HEARTBEATS_FAILED: u64 = 2;
+const MAX_HEARTBEAT_FAILURES: u64 = 2;
 /// Timeout of a request that gets no response: the API server's `--request-timeout`, and the value that tools set.
 pub(super) const REQUEST_TIMEOUT: Span = Span::secs(60);
 /// How long client-go waits before retrying a request that an overloaded API server rejected.
@@ -37,7 +37,7 @@ pub(super) const REQUEST_TIMEOUT: Span = Span::secs(60);
 pub(super) const RETRY_AFTER: Span = Span::secs(1);
 /// A kubelet or kube-proxy counts as cut off after this long without a working API server. Shorter than the Lease
 /// renewal interval.
-pub(super) const SILENCE_NOTICED: Span = Span::secs(5);
+pub(super) const CUT_OFF_THRESHOLD: Span = Span::secs(5);
 
 /// How a client reaches an API server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,7 +50,7 @@ pub enum Route {
 
 /// State of a client's connection to an API server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Link {
+pub(super) enum ConnectionState {
     /// Connected to the API server on this control-plane node.
     To(MasterId),
     /// The connection looks open to the client, but the API server no longer responds.
@@ -62,7 +62,7 @@ pub(super) enum Link {
 /// Retry state of a client whose local API server is down. To save events, its connection attempts are not scheduled
 /// individually but counted afterwards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Parked {
+pub(super) struct DeferredReconnect {
     /// Time of the client's next connection attempt.
     pub(super) next: Time,
     /// The client's connection generation when it was parked. The entry is stale if that has changed.
@@ -71,11 +71,11 @@ pub(super) struct Parked {
 
 /// A process that uses the Kubernetes API, with its connection and rate limits.
 #[derive(Clone, Debug)]
-pub(super) struct Client {
+pub(super) struct ApiClient {
     pub(super) kind: ClientKind,
     pub(super) name: Name,
     pub(super) route: Route,
-    pub(super) link: Link,
+    pub(super) link: ConnectionState,
     /// Whether the client's process is running.
     pub(super) running: bool,
     /// Whether the process of a leader-elected component has exited since it connected. It will open a new connection.
@@ -91,7 +91,7 @@ pub(super) struct Client {
     /// Number of consecutive failed connection attempts.
     pub(super) failures: u32,
     /// Set while the client is waiting for its local API server to listen again.
-    pub(super) parked: Option<Parked>,
+    pub(super) parked: Option<DeferredReconnect>,
     /// Incremented when the connection state changes, so that stale `Redials` and `FindsSilence` events are ignored.
     pub(super) generation: u32,
     /// Number of requests sent so far. Keys their random samples.
@@ -111,12 +111,12 @@ pub(super) struct Client {
     /// Requests per second and burst of each token bucket. Each controller has its own bucket.
     rate: (u32, u32),
     /// Rate-limit state for each class of request, created on first use. Most clients use at most one lane.
-    lanes: Vec<Lane>,
+    lanes: Vec<RateLimitClass>,
 }
 
 /// A class of requests that shares one token bucket.
 #[derive(Clone, Debug)]
-struct Lane {
+struct RateLimitClass {
     number: u8,
     bucket: Bucket,
     /// When the lane's last request reaches the API server. Keeps requests on one connection in order.
@@ -124,20 +124,20 @@ struct Lane {
 }
 
 /// Number of the lane for requests that are not rate-limited.
-const UNLIMITED: u8 = 8;
+const UNLIMITED_CLASS: u8 = 8;
 
 /// Returns how long a process of this version takes to detect that a connection has silently died.
-pub(super) fn silence_found_after(version: Version) -> Span {
+pub(super) fn dead_connection_timeout_of(version: Version) -> Span {
     if Behaviour::of(version).http2_ping { PING_FINDS_DEAD } else { TCP_GIVES_UP }
 }
 
-impl Client {
-    pub(super) fn new(kind: ClientKind, name: Name, route: Route, version: Version) -> Client {
-        let mut client = Client {
+impl ApiClient {
+    pub(super) fn new(kind: ClientKind, name: Name, route: Route, version: Version) -> ApiClient {
+        let mut client = ApiClient {
             kind,
             name,
             route,
-            link: Link::Broken,
+            link: ConnectionState::Broken,
             running: false,
             ended: false,
             served: false,
@@ -157,12 +157,12 @@ impl Client {
             rate: (0, 0),
             lanes: Vec::new(),
         };
-        client.adopt(version);
+        client.apply_version(version);
         client
     }
 
     /// Applies the client behaviour and rate limits of the Kubernetes version that the process starts with.
-    pub(super) fn adopt(&mut self, version: Version) {
+    pub(super) fn apply_version(&mut self, version: Version) {
         let behaviour = Behaviour::of(version);
         self.version = version;
         self.pings = behaviour.http2_ping;
@@ -181,22 +181,22 @@ impl Client {
             // Unlimited until the upgrade tool sets its own rate.
             ClientKind::Operator(_) => (0, 0),
         };
-        self.set_rate(rate);
+        self.set_rate_limit(rate);
     }
 
     /// Sets the rate limit as (requests per second, burst) and refills the token buckets.
-    pub(super) fn set_rate(&mut self, rate: (u32, u32)) {
+    pub(super) fn set_rate_limit(&mut self, rate: (u32, u32)) {
         self.rate = rate;
         let full = Bucket::new(rate.0, rate.1);
-        self.lanes.iter_mut().filter(|lane| lane.number != UNLIMITED).for_each(|lane| lane.bucket = full);
+        self.lanes.iter_mut().filter(|lane| lane.number != UNLIMITED_CLASS).for_each(|lane| lane.bucket = full);
     }
 
-    fn lane(&mut self, number: u8) -> &mut Lane {
+    fn rate_limit_class(&mut self, number: u8) -> &mut RateLimitClass {
         let place = self.lanes.iter().position(|lane| lane.number == number).unwrap_or_else(|| {
-            let (qps, burst) = if number == UNLIMITED { (0, 0) } else { self.rate };
+            let (qps, burst) = if number == UNLIMITED_CLASS { (0, 0) } else { self.rate };
             let bucket = Bucket::new(qps, burst);
             self.lanes.reserve_exact(1);
-            self.lanes.push(Lane { number, bucket, arrival: Time::ZERO });
+            self.lanes.push(RateLimitClass { number, bucket, arrival: Time::ZERO });
             self.lanes.len() - 1
         });
         &mut self.lanes[place]
@@ -204,7 +204,7 @@ impl Client {
 
     /// Takes rate-limit tokens for `change`, and returns when the request leaves the client and when it reaches the API
     /// server. `one_way` is the network delay.
-    pub(super) fn sends(&mut self, change: &Change, now: Time, one_way: Span) -> (Time, Time) {
+    pub(super) fn schedule_send(&mut self, change: &Change, now: Time, one_way: Span) -> (Time, Time) {
         let (lane, tokens) = match change {
             Change::PodStatus { .. } if self.status_needs_get => (0, 2),
             Change::PodStatus { .. } => (0, 1),
@@ -213,7 +213,7 @@ impl Client {
             | Change::RegisterNode { .. }
             | Change::UnmountVolume { .. }
             | Change::Renew { .. }
-            | Change::Lease { .. } => (UNLIMITED, 1),
+            | Change::Lease { .. } => (UNLIMITED_CLASS, 1),
             Change::NodeTaints { .. } | Change::DeleteNode { .. } => (1, 1),
             Change::CreatePod { .. } | Change::CreatePodAt { .. } | Change::DeletePod { .. } => (2, 1),
             Change::Endpoints { .. } => (3, 1),
@@ -233,30 +233,30 @@ impl Client {
             | Change::ExcludeFromBalancers { .. }
             | Change::OutOfService { .. } => (7, 1),
         };
-        let lane = self.lane(lane);
+        let lane = self.rate_limit_class(lane);
         let departs = lane.bucket.take(tokens, now);
         lane.arrival = lane.arrival.max(departs + one_way);
         (departs, lane.arrival)
     }
 
     /// Returns how long this client takes to detect that its connection has silently died.
-    pub(super) fn notices_silence_after(&self) -> Span {
+    pub(super) fn dead_connection_timeout(&self) -> Span {
         if self.pings { PING_FINDS_DEAD } else { TCP_GIVES_UP }
     }
 
     /// Whether the client keeps a watch open, and therefore reconnects without waiting for its next request.
-    pub(super) fn watches(&self) -> bool {
+    pub(super) fn keeps_watch_open(&self) -> bool {
         !matches!(self.kind, ClientKind::Operator(_))
     }
 
     /// Returns when a kubelet whose writes are failing closes its connection: after two failed attempts of its next
     /// heartbeat, or after one more attempt if it already closed the previous connection for this reason. Returns
     /// `None` if the client does not close connections on failed heartbeats.
-    pub(super) fn heartbeat_gives_up(&self, ctx: &Ctx<'_>) -> Option<Time> {
+    pub(super) fn heartbeat_disconnect_at(&self, ctx: &Ctx<'_>) -> Option<Time> {
         match self.kind {
             ClientKind::Kubelet(_) if self.heartbeat_closes && self.gave_up => Some(ctx.now + HEARTBEAT_TIMEOUT),
             ClientKind::Kubelet(node) if self.heartbeat_closes => {
-                let tries = HEARTBEAT_TIMEOUT * HEARTBEATS_FAILED;
+                let tries = HEARTBEAT_TIMEOUT * MAX_HEARTBEAT_FAILURES;
                 Some((ctx.pulses.next(node, self.unserved_since) + tries).max(ctx.now))
             }
             ClientKind::Kubelet(_)
@@ -269,13 +269,13 @@ impl Client {
 
     /// Returns the time from the start of a failed connection attempt, which took `wasted`, to the next attempt.
     /// `retry` is the leader election retry period, and `jitter(base)` returns a random span below `base`.
-    pub(super) fn redial_wait(&self, wasted: Span, retry: Span, jitter: impl FnOnce(Span) -> Span) -> Span {
+    pub(super) fn reconnect_delay(&self, wasted: Span, retry: Span, jitter: impl FnOnce(Span) -> Span) -> Span {
         let wait = match self.backs_off {
             true => {
-                let base = (REDIAL_BASE * (1 << self.failures.min(6))).min(REDIAL_MAX);
+                let base = (RECONNECT_BACKOFF_BASE * (1 << self.failures.min(6))).min(RECONNECT_BACKOFF_MAX);
                 base + jitter(base)
             }
-            false => REDIAL_PLAIN,
+            false => LEGACY_RECONNECT_INTERVAL,
         };
         match self.kind {
             // The kubelet's next Lease renewal also reconnects, regardless of the reflectors' backoff.

@@ -11,7 +11,7 @@ use crate::world::store::Change;
 
 /// Whether etcd of this version accepts the write while out of space. Only deletions can be accepted, as they use no
 /// quota. Source: etcd `server/etcdserver/apply`, the NOSPACE alarm's applier and `quota.Cost`.
-pub(super) fn needs_no_space(change: &Change, etcd: Version) -> bool {
+pub(super) fn is_allowed_when_etcd_full(change: &Change, etcd: Version) -> bool {
     deletes_without_space(etcd) && matches!(change, Change::RemovePod { .. } | Change::DeleteNode { .. })
 }
 
@@ -59,9 +59,9 @@ impl Api {
         self.etcd_full = full;
         for master in self.servers.ids() {
             if full {
-                self.mark_unserved(master, ctx.now);
+                self.record_outage_start(master, ctx.now);
             }
-            self.tell_clients_of(master, ctx);
+            self.notify_clients_of(master, ctx);
         }
     }
 
@@ -81,15 +81,15 @@ impl Api {
         let server = &mut self.servers[master];
         server.turns = turns;
         server.flap += 1;
-        // `flap_turns` inverts this, so flapping begins with a failing period.
+        // `toggle_flapping_health_check` inverts this, so flapping begins with a failing period.
         server.unseen = false;
         match turns {
-            Some(_) => self.flap_turns(master, self.servers[master].flap, ctx),
+            Some(_) => self.toggle_flapping_health_check(master, self.servers[master].flap, ctx),
             None => self.check_health(master, ctx),
         }
     }
 
-    pub(super) fn flap_turns(&mut self, master: MasterId, generation: u32, ctx: &mut Ctx<'_>) {
+    pub(super) fn toggle_flapping_health_check(&mut self, master: MasterId, generation: u32, ctx: &mut Ctx<'_>) {
         let server = &mut self.servers[master];
         let Some((fail, pass)) = server.turns.filter(|_| server.flap == generation) else { return };
         server.unseen = !server.unseen;

@@ -6,31 +6,31 @@
 //!    +------------- answer, and a delivery to every watch that follows the kind ---------+
 //! ```
 
-mod address;
 mod admission;
-mod caches;
 mod client;
-mod closing;
+mod connections;
 mod faults;
-mod knock;
-mod link;
 mod publish;
-mod reach;
 mod request;
 mod rotation;
+mod routing;
 mod serve;
 mod server;
+mod shutdown;
 mod skew;
+mod synthetic_probes;
+mod virtual_ip;
+mod watch_caches;
 
 pub use admission::Refusing;
 pub use client::{PING_FINDS_DEAD, Route, TCP_GIVES_UP};
 pub use faults::ApiDisturbance;
 
-use admission::Admission;
-use client::Client;
+use admission::AdmissionState;
+use client::ApiClient;
 use request::Requests;
-use rotation::Rotation;
-use server::Server;
+use rotation::ApiLoadBalancer;
+use server::ApiServerState;
 
 use crate::base::{Id, IdVec, Name, Span, Time, Version};
 use crate::world::ids::{ClientId, MasterId, NodeId, RequestId};
@@ -171,13 +171,13 @@ pub enum ApiEvent {
 /// The state of all API servers, their load balancer, their clients and the requests in flight.
 #[derive(Clone, Debug)]
 pub struct Api {
-    clients: IdVec<ClientId, Client>,
-    servers: IdVec<MasterId, Server>,
-    rotation: Rotation,
+    clients: IdVec<ClientId, ApiClient>,
+    servers: IdVec<MasterId, ApiServerState>,
+    rotation: ApiLoadBalancer,
     requests: Requests,
-    admission: Admission,
+    admission: AdmissionState,
     /// Tracks which clients receive which watch events.
-    followers: publish::Followers,
+    followers: publish::Watchers,
     /// The counts last reported in `Fact::ApiServes`: API servers that respond, and API servers in rotation.
     told: (u32, u32),
     /// Whether etcd has exceeded its space quota and accepts at most deletions.
@@ -190,10 +190,10 @@ impl Api {
         let mut api = Api {
             clients: IdVec::new(),
             servers: IdVec::new(),
-            rotation: Rotation::default(),
+            rotation: ApiLoadBalancer::default(),
             requests: Requests::default(),
-            admission: Admission::default(),
-            followers: publish::Followers::default(),
+            admission: AdmissionState::default(),
+            followers: publish::Watchers::default(),
             told: (0, 0),
             etcd_full: false,
         };
@@ -207,8 +207,8 @@ impl Api {
         let index = self.servers.len() as u64;
         let interval = ctx.spec.control_plane.load_balancer.interval;
         let phase = ctx.draw(Purpose::Phase, Name::new("api-balancer").part(index), 0).span_below(interval);
-        self.servers.push(Server::new(Name::new("apiserver").part(index), node, version));
-        self.rotation.backends.push(rotation::Backend {
+        self.servers.push(ApiServerState::new(Name::new("apiserver").part(index), node, version));
+        self.rotation.backends.push(rotation::ApiTarget {
             phase: Time::ZERO + phase,
             registered,
             used: false,
@@ -222,64 +222,66 @@ impl Api {
     /// Adds an API client whose process is not running yet. The returned id must match the client's id in the watch
     /// table.
     pub fn add_client(&mut self, kind: ClientKind, name: Name, route: Route, version: Version) -> ClientId {
-        let client = self.clients.push(Client::new(kind, name, route, version));
+        let client = self.clients.push(ApiClient::new(kind, name, route, version));
         self.followers.add(kind, client);
         client
     }
 
     /// Sets the client-side rate limit of an upgrade tool or controller manager, as (requests per second, burst).
     pub fn set_rate(&mut self, client: ClientId, rate: (u32, u32)) {
-        self.clients[client].set_rate(rate);
+        self.clients[client].set_rate_limit(rate);
     }
 
     /// Sets up the steady state at the start of a run: all API servers are ready and in the load balancer's rotation.
     pub fn begin(&mut self, ctx: &mut Ctx<'_>) {
         for master in self.servers.ids() {
             let server = &mut self.servers[master];
-            server.stage = server::Stage::Ready;
+            server.stage = server::ServerStage::Ready;
             (server.etcd, server.etcd_missed) = (true, false);
             server.starts = 1;
             let backend = &mut self.rotation.backends[master];
             (backend.used, backend.passes) = (true, true);
         }
-        self.gives_address(ctx);
-        self.tell_availability(ctx);
+        self.assign_virtual_ip(ctx);
+        self.trace_availability(ctx);
     }
 
     /// Handles a scheduled event, ignoring it if it is stale. `ApiEvent::Delivers` is handled by `World` instead.
     pub fn step(&mut self, event: ApiEvent, ctx: &mut Ctx<'_>) {
         match event {
-            ApiEvent::Arrives(request) => self.arrives(request, ctx),
-            ApiEvent::Admitted(request) => self.admitted(request, ctx),
-            ApiEvent::TimesOut(request) => self.fails(request, crate::world::store::ApiError::Timeout, ctx),
+            ApiEvent::Arrives(request) => self.on_request_arrived(request, ctx),
+            ApiEvent::Admitted(request) => self.finish_admission(request, ctx),
+            ApiEvent::TimesOut(request) => self.fail_request(request, crate::world::store::ApiError::Timeout, ctx),
             ApiEvent::Delivers { .. } => {}
             ApiEvent::Redials { client, generation } => {
                 if self.clients[client].generation == generation {
-                    self.redials(client, ctx);
+                    self.reconnect(client, ctx);
                 }
             }
             ApiEvent::FindsSilence { client, generation } => {
                 if self.clients[client].generation == generation {
-                    self.finds_silence(client, ctx);
+                    self.close_dead_connection(client, ctx);
                 }
             }
-            ApiEvent::Listens { master, generation } if self.is_current(master, generation) => {
-                self.listens(master, ctx)
+            ApiEvent::Listens { master, generation } if self.is_current_generation(master, generation) => {
+                self.start_listening(master, ctx)
             }
-            ApiEvent::Readies { master, generation } if self.is_current(master, generation) => {
-                self.readies(master, ctx)
+            ApiEvent::Readies { master, generation } if self.is_current_generation(master, generation) => {
+                self.become_ready(master, ctx)
             }
-            ApiEvent::StopsListening { master, generation } if self.is_current(master, generation) => {
-                self.stops_listening(master, ctx);
+            ApiEvent::StopsListening { master, generation } if self.is_current_generation(master, generation) => {
+                self.close_listener(master, ctx);
             }
-            ApiEvent::Killed { master, generation } if self.is_current(master, generation) => self.exits(master, ctx),
-            ApiEvent::Starts { master, generation } if self.is_current(master, generation) => {
+            ApiEvent::Killed { master, generation } if self.is_current_generation(master, generation) => {
+                self.exit_process(master, ctx)
+            }
+            ApiEvent::Starts { master, generation } if self.is_current_generation(master, generation) => {
                 let (node, version) = (self.servers[master].node, self.servers[master].version);
                 self.start(master, node, version, ctx);
             }
             ApiEvent::LivenessFails { master, generation } => {
                 if self.servers[master].liveness == generation {
-                    self.liveness_fails(master, ctx);
+                    self.on_liveness_failure(master, ctx);
                 }
             }
             ApiEvent::EtcdMissed { master, generation } => {
@@ -290,22 +292,22 @@ impl Api {
             }
             ApiEvent::StallNoticed { master, generation } => {
                 if self.servers[master].liveness == generation {
-                    self.tell_clients_of(master, ctx);
+                    self.notify_clients_of(master, ctx);
                 }
             }
             ApiEvent::Deregistered { master, generation } => {
                 let backend = &self.rotation.backends[master];
                 if backend.registration == generation && backend.used {
-                    self.marked(master, false, ctx);
+                    self.set_in_rotation(master, false, ctx);
                 }
             }
             ApiEvent::Marked { master, generation, used } => {
                 let backend = &self.rotation.backends[master];
                 if backend.generation == generation && backend.used != used && (backend.registered || !used) {
-                    self.marked(master, used, ctx);
+                    self.set_in_rotation(master, used, ctx);
                 }
             }
-            ApiEvent::Flaps { master, generation } => self.flap_turns(master, generation, ctx),
+            ApiEvent::Flaps { master, generation } => self.toggle_flapping_health_check(master, generation, ctx),
             ApiEvent::Listens { .. }
             | ApiEvent::Readies { .. }
             | ApiEvent::StopsListening { .. }
@@ -314,23 +316,23 @@ impl Api {
         }
     }
 
-    fn is_current(&self, master: MasterId, generation: u32) -> bool {
+    fn is_current_generation(&self, master: MasterId, generation: u32) -> bool {
         self.servers[master].generation == generation
     }
 
     /// Whether this API server would respond to a new request: it is reachable, listening and has a working etcd.
-    fn answers(&self, master: MasterId, ctx: &Ctx<'_>) -> bool {
+    fn is_responsive(&self, master: MasterId, ctx: &Ctx<'_>) -> bool {
         let server = &self.servers[master];
-        server.accepts() && server.etcd && !ctx.net.etcd_cut && ctx.net.reaches(server.node)
+        server.accepts_connections() && server.etcd && !ctx.net.etcd_cut && ctx.net.reaches(server.node)
     }
 
     /// Emits a trace event if the number of API servers in rotation, or the number of those that respond, has changed.
-    fn tell_availability(&mut self, ctx: &mut Ctx<'_>) {
+    fn trace_availability(&mut self, ctx: &mut Ctx<'_>) {
         let candidates = match ctx.net.api_cut {
             true => Vec::new(),
-            false => self.ends(ctx),
+            false => self.possible_targets(ctx),
         };
-        let answering = candidates.iter().filter(|master| self.answers(**master, ctx)).count() as u32;
+        let answering = candidates.iter().filter(|master| self.is_responsive(**master, ctx)).count() as u32;
         let told = (answering, candidates.len() as u32);
         if self.told != told {
             self.told = told;
@@ -339,14 +341,14 @@ impl Api {
     }
 
     /// Samples the one-way network delay for the client's current request.
-    fn one_way(&self, client: ClientId, ctx: &Ctx<'_>) -> Span {
+    fn sample_network_delay(&self, client: ClientId, ctx: &Ctx<'_>) -> Span {
         let client = &self.clients[client];
         ctx.spec.timings.network.sample(&mut ctx.draw(Purpose::Network, client.name, u64::from(client.sent)))
     }
 
     /// Whether the API server process on this control-plane node is running, even if it is not listening.
     pub fn is_running(&self, master: MasterId) -> bool {
-        self.servers[master].runs()
+        self.servers[master].is_running()
     }
 
     /// Whether an API server still holds the port on this control-plane node, so that a new one would fail to start.
@@ -356,31 +358,31 @@ impl Api {
 
     /// Whether the API server on this control-plane node is ready. Used for the status of the node's static pods.
     pub fn is_ready(&self, master: MasterId) -> bool {
-        self.servers[master].stage == server::Stage::Ready
+        self.servers[master].stage == server::ServerStage::Ready
     }
 
     /// Returns the version of the API server on this control-plane node, and whether it accepts connections.
     pub fn server(&self, master: MasterId) -> (Version, bool) {
-        (self.servers[master].version, self.servers[master].accepts())
+        (self.servers[master].version, self.servers[master].accepts_connections())
     }
 
     /// Returns the versions of all API servers that currently accept connections.
     pub fn live_versions(&self) -> impl Iterator<Item = Version> + '_ {
-        self.servers.iter().filter(|server| server.accepts()).map(|server| server.version)
+        self.servers.iter().filter(|server| server.accepts_connections()).map(|server| server.version)
     }
 
     /// Returns the API server that the client is connected to, even if that connection has silently died.
     pub fn connected_to(&self, client: ClientId) -> Option<MasterId> {
         match self.clients[client].link {
-            client::Link::To(master) | client::Link::Hung(master) => Some(master),
-            client::Link::Broken => None,
+            client::ConnectionState::To(master) | client::ConnectionState::Hung(master) => Some(master),
+            client::ConnectionState::Broken => None,
         }
     }
 
     /// Returns since when the client's writes have been failing, or `None` if they currently succeed.
     pub fn unserved_since(&self, client: ClientId) -> Option<Time> {
         let client = &self.clients[client];
-        let served = client.served && matches!(client.link, client::Link::To(_));
+        let served = client.served && matches!(client.link, client::ConnectionState::To(_));
         (!served).then_some(client.unserved_since)
     }
 
@@ -417,9 +419,11 @@ impl Api {
         let passes = reachable
             && !server.unseen
             && match balancer.check {
-                crate::world::spec::HealthCheck::Tcp => server.accepts(),
-                crate::world::spec::HealthCheck::Healthz => server.accepts() && !server.etcd_missed,
-                crate::world::spec::HealthCheck::Readyz => server.stage == server::Stage::Ready && !server.etcd_missed,
+                crate::world::spec::HealthCheck::Tcp => server.accepts_connections(),
+                crate::world::spec::HealthCheck::Healthz => server.accepts_connections() && !server.etcd_missed,
+                crate::world::spec::HealthCheck::Readyz => {
+                    server.stage == server::ServerStage::Ready && !server.etcd_missed
+                }
             };
         let backend = &mut self.rotation.backends[master];
         let passes = passes && !backend.resigned;
@@ -428,25 +432,25 @@ impl Api {
             backend.generation += 1;
             let generation = backend.generation;
             if backend.used != passes {
-                let at = self.followed_at(master, reachable, ctx);
+                let at = self.health_change_effective_at(master, reachable, ctx);
                 ctx.at(
                     at,
                     crate::world::messages::event::Event::Api(ApiEvent::Marked { master, generation, used: passes }),
                 );
             }
         }
-        self.tell_availability(ctx);
+        self.trace_availability(ctx);
     }
 
-    fn marked(&mut self, master: MasterId, used: bool, ctx: &mut Ctx<'_>) {
+    fn set_in_rotation(&mut self, master: MasterId, used: bool, ctx: &mut Ctx<'_>) {
         self.rotation.backends[master].used = used;
         ctx.note(Fact::ServerInRotation { master, used });
         match ctx.spec.control_plane.load_balancer.balance {
-            Balance::Held { preferred } => self.address_moves(preferred, ctx),
-            Balance::Random | Balance::RoundRobin if !used => self.let_go(master, ctx),
+            Balance::Held { preferred } => self.fail_over_virtual_ip(preferred, ctx),
+            Balance::Random | Balance::RoundRobin if !used => self.cut_connections_if_configured(master, ctx),
             Balance::Random | Balance::RoundRobin => {}
         }
-        self.tell_availability(ctx);
+        self.trace_availability(ctx);
     }
 
     /// Deregisters a control-plane node from the load balancer. New connections avoid it after the deregistration
@@ -463,7 +467,7 @@ impl Api {
         ctx.after(lag, crate::world::messages::event::Event::Api(ApiEvent::Deregistered { master, generation }));
     }
 
-    fn tell_served(&mut self, client: ClientId, served: bool, ctx: &mut Ctx<'_>) {
+    fn set_client_access(&mut self, client: ClientId, served: bool, ctx: &mut Ctx<'_>) {
         if self.clients[client].served != served {
             self.clients[client].served = served;
             ctx.notify(Notice::Api(ApiNotice::ClientServed(client, served)));

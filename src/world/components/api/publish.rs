@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use super::client::Link;
+use super::client::ConnectionState;
 use super::{Api, ApiEvent};
 use crate::base::{IdVec, Time};
 use crate::world::ids::{ClientId, NodeId};
@@ -14,7 +14,7 @@ use crate::world::tables::watch::ClientKind;
 
 /// The clients that receive watch events, and the state of deliveries to them.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Followers {
+pub(super) struct Watchers {
     /// The API client of each node's kubelet.
     kubelets: IdVec<NodeId, Option<ClientId>>,
     /// The clients that run on each node, sorted by node.
@@ -34,7 +34,7 @@ pub(super) struct Followers {
     eager: bool,
 }
 
-impl Followers {
+impl Watchers {
     pub(super) fn add(&mut self, kind: ClientKind, client: ClientId) {
         self.busy_until.push((Time::ZERO, 0));
         self.coming.push(VecDeque::new());
@@ -53,17 +53,17 @@ impl Followers {
         }
     }
 
-    pub(super) fn on_host(&self, node: NodeId) -> impl Iterator<Item = ClientId> + '_ {
+    pub(super) fn clients_on(&self, node: NodeId) -> impl Iterator<Item = ClientId> + '_ {
         let first = (node, ClientId(0));
         self.on_host.range(first..).take_while(move |(host, _)| *host == node).map(|(_, client)| *client)
     }
 
     /// Whether the client is the current leader of its component.
-    pub(super) fn leads(&self, client: ClientId) -> bool {
+    pub(super) fn is_leader(&self, client: ClientId) -> bool {
         self.leading.contains(&Some(client))
     }
 
-    pub(super) fn drop_proxy(&mut self, client: ClientId) {
+    pub(super) fn remove_proxy(&mut self, client: ClientId) {
         self.proxies.retain(|other| *other != client);
         self.coming[client] = VecDeque::new();
     }
@@ -82,7 +82,7 @@ impl Api {
 
     /// Stops watch deliveries to the kube-proxy of a node that was permanently removed.
     pub fn forget_proxy(&mut self, client: ClientId) {
-        self.followers.drop_proxy(client);
+        self.followers.remove_proxy(client);
     }
 
     /// Delivers the newest committed revision to every client that watches an object it changed. For proxies that are
@@ -91,12 +91,12 @@ impl Api {
         let revision = ctx.store.revision();
         let before = Revision(revision.0 - 1);
         let (mut controllers, mut scheduler, mut proxies, mut kubelet) = (false, false, false, None);
-        for touched in ctx.store.last_touched() {
+        for touched in ctx.store.last_modified() {
             match touched {
                 Touched::Pod(pod) => {
                     controllers = true;
                     let now = ctx.store.pods().now(pod);
-                    let same = ctx.store.pods().at(pod, before).is_some_and(|old| same_wish(&old, &now));
+                    let same = ctx.store.pods().at(pod, before).is_some_and(|old| same_node_and_deletion(&old, &now));
                     scheduler |= !same;
                     // Status-only changes normally come from the kubelet itself and need no delivery. If a webhook can
                     // reject Lease renewals, a connected node can be considered lost, and other clients then overwrite
@@ -119,12 +119,12 @@ impl Api {
         let kubelet = kubelet.and_then(|node| self.followers.kubelets.get(node).copied().flatten());
         for client in [manager.filter(|_| controllers), scheduling.filter(|_| scheduler), kubelet].into_iter().flatten()
         {
-            self.deliver(client, revision, false, ctx);
+            self.schedule_delivery(client, revision, false, ctx);
         }
         if proxies {
             for index in 0..self.followers.proxies.len() {
                 let client = self.followers.proxies[index];
-                self.deliver(client, revision, at_work(client), ctx);
+                self.schedule_delivery(client, revision, at_work(client), ctx);
             }
         }
     }
@@ -140,17 +140,17 @@ impl Api {
         let coming = self.followers.coming[client].iter();
         let arrived = coming.take_while(|(at, _)| *at <= ctx.now).last().map(|(_, revision)| *revision);
         if follows && ctx.cursor(client).max(arrived.unwrap_or_default()) < revision {
-            self.deliver(client, revision, false, ctx);
+            self.schedule_delivery(client, revision, false, ctx);
         }
     }
 
-    fn deliver(&mut self, client: ClientId, revision: Revision, at_work: bool, ctx: &mut Ctx<'_>) {
+    fn schedule_delivery(&mut self, client: ClientId, revision: Revision, at_work: bool, ctx: &mut Ctx<'_>) {
         let who = &self.clients[client];
-        let Link::To(master) = who.link else { return };
+        let ConnectionState::To(master) = who.link else { return };
         if !who.running {
             return;
         }
-        let from = self.watch_brings_from(client, master, ctx);
+        let from = self.watch_ready_at(client, master, ctx);
         let (busy, deliveries) = self.followers.busy_until[client];
         let delay = ctx.spec.timings.watch.sample(&mut ctx.draw(Purpose::WatchDelay, who.name, deliveries));
         let at = busy.max(from + delay);
@@ -191,12 +191,12 @@ impl Api {
 
     /// Whether a watch delivery can reach the client, that is, whether it is running and connected.
     pub fn is_delivered(&self, client: ClientId) -> bool {
-        self.clients[client].running && matches!(self.clients[client].link, Link::To(_))
+        self.clients[client].running && matches!(self.clients[client].link, ConnectionState::To(_))
     }
 }
 
 /// Whether two versions of a pod have the same node and deletion state, so that neither its kubelet nor the scheduler
 /// needs to act.
-fn same_wish(old: &PodObject, new: &PodObject) -> bool {
+fn same_node_and_deletion(old: &PodObject, new: &PodObject) -> bool {
     old.node == new.node && old.deleting == new.deleting && old.grace == new.grace && old.gone == new.gone
 }

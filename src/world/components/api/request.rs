@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use super::admission::Failed;
+use super::admission::FailedWebhookCall;
 use crate::base::Pool;
 use crate::world::ids::{ClientId, MasterId, RequestId};
 use crate::world::messages::effects::Reply;
@@ -10,7 +10,7 @@ use crate::world::store::Change;
 
 /// An API write request in flight.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Pending {
+pub struct PendingRequest {
     /// The client that sent the request.
     pub client: ClientId,
     /// The API server that the request was sent to.
@@ -29,7 +29,7 @@ pub struct Pending {
     /// Whether the request is waiting for admission webhooks.
     pub admitting: bool,
     /// The admission webhook calls that failed for this request.
-    pub failed: Vec<Failed>,
+    pub failed: Vec<FailedWebhookCall>,
 }
 
 /// All API requests in flight. Ids are never reused, so an event for a completed request finds no entry.
@@ -38,7 +38,7 @@ pub struct Pending {
 #[derive(Clone, Debug, Default)]
 pub struct Requests {
     next: u32,
-    pending: Pool<Option<Pending>>,
+    pending: Pool<Option<PendingRequest>>,
     under_way: usize,
     /// Index into `pending` for each recent request, newest first. `None` marks a completed request.
     recent: VecDeque<Option<u32>>,
@@ -47,12 +47,12 @@ pub struct Requests {
 }
 
 /// Maximum length of `Requests::recent` per request in flight. Beyond that, the oldest entries move to `older`.
-const SPARSEST: usize = 32;
+const MAX_SLOTS_PER_REQUEST: usize = 32;
 
 impl Requests {
     /// Adds a request and returns its new id.
     #[inline]
-    pub fn add(&mut self, pending: Pending) -> RequestId {
+    pub fn add(&mut self, pending: PendingRequest) -> RequestId {
         self.recent.push_front(Some(self.pending.put(Some(pending))));
         self.under_way += 1;
         self.next += 1;
@@ -60,8 +60,8 @@ impl Requests {
     }
     /// Returns the request, or `None` if it has completed.
     #[inline]
-    pub fn get_mut(&mut self, id: RequestId) -> Option<&mut Pending> {
-        let place = match self.recent.get(self.age(id)) {
+    pub fn get_mut(&mut self, id: RequestId) -> Option<&mut PendingRequest> {
+        let place = match self.recent.get(self.recent_index(id)) {
             Some(place) => (*place)?,
             None => *self.older.get(&id.0)?,
         };
@@ -69,13 +69,13 @@ impl Requests {
     }
     /// Removes and returns the request, or returns `None` if it has already completed.
     #[inline]
-    pub fn remove(&mut self, id: RequestId) -> Option<Pending> {
-        let place = match self.recent.get_mut(self.age(id)) {
+    pub fn remove(&mut self, id: RequestId) -> Option<PendingRequest> {
+        let place = match self.recent.get_mut(self.recent_index(id)) {
             Some(place) => place.take()?,
             None => self.older.remove(&id.0)?,
         };
         self.under_way -= 1;
-        while self.recent.back() == Some(&None) || self.recent.len() > self.under_way * SPARSEST {
+        while self.recent.back() == Some(&None) || self.recent.len() > self.under_way * MAX_SLOTS_PER_REQUEST {
             if let Some(Some(stays)) = self.recent.pop_back() {
                 self.older.insert(self.next - 1 - self.recent.len() as u32, stays);
             }
@@ -84,7 +84,7 @@ impl Requests {
         self.pending[place].take()
     }
     /// Returns the ids of the requests in flight for which `wanted` is true, oldest first.
-    pub fn matching(&self, wanted: impl Fn(&Pending) -> bool) -> Vec<RequestId> {
+    pub fn ids_matching(&self, wanted: impl Fn(&PendingRequest) -> bool) -> Vec<RequestId> {
         let recent = (self.next - self.recent.len() as u32..).zip(self.recent.iter().rev());
         let recent = recent.filter_map(|(id, place)| Some((id, (*place)?)));
         let all = self.older.iter().map(|(id, place)| (*id, *place)).chain(recent);
@@ -93,7 +93,7 @@ impl Requests {
             .collect()
     }
     /// Returns the number of requests added after `id`, which is its index in `recent`.
-    fn age(&self, id: RequestId) -> usize {
+    fn recent_index(&self, id: RequestId) -> usize {
         self.next.wrapping_sub(id.0).wrapping_sub(1) as usize
     }
 }
@@ -104,9 +104,9 @@ mod tests {
     use crate::world::ids::PodId;
 
     #[test]
-    fn a_request_that_is_done_is_never_found_again() {
+    fn a_completed_request_is_never_found_again() {
         let mut requests = Requests::default();
-        let pending = Pending {
+        let pending = PendingRequest {
             client: ClientId(0),
             server: MasterId(0),
             change: Change::RemovePod { pod: PodId(0) },
@@ -120,13 +120,13 @@ mod tests {
         let first = requests.add(pending.clone());
         assert!(requests.remove(first).is_some());
         let second = requests.add(pending.clone());
-        for _ in 0..2 * SPARSEST {
+        for _ in 0..2 * MAX_SLOTS_PER_REQUEST {
             let brief = requests.add(pending.clone());
             requests.remove(brief);
         }
         assert!(requests.recent.is_empty(), "one that stays holds no room for those after it");
         let later: Vec<RequestId> = (0..3).map(|_| requests.add(pending.clone())).collect();
-        assert_eq!(requests.matching(|_| true), [vec![second], later].concat());
+        assert_eq!(requests.ids_matching(|_| true), [vec![second], later].concat());
         assert_ne!(first, second);
         assert!(requests.get_mut(first).is_none());
         assert!(requests.get_mut(second).is_some());

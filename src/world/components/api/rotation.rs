@@ -10,7 +10,7 @@ use crate::world::spec::{ApiBalancerSpec, Balance};
 
 /// The load balancer's state for one API server target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Backend {
+pub(super) struct ApiTarget {
     /// Health checks of this target run at `phase + k * interval`.
     pub(super) phase: Time,
     /// Whether the target is registered with the load balancer.
@@ -29,36 +29,36 @@ pub(super) struct Backend {
 
 /// The API load balancer's view of its targets.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Rotation {
-    pub(super) backends: IdVec<MasterId, Backend>,
+pub(super) struct ApiLoadBalancer {
+    pub(super) backends: IdVec<MasterId, ApiTarget>,
     /// The target that received the last new connection, or the holder of the virtual IP address.
     pub(super) turn: Option<MasterId>,
     /// Injected extra delay before any change to a target takes effect.
     pub(super) lag: Span,
 }
 
-impl Rotation {
+impl ApiLoadBalancer {
     /// Returns the possible targets for a new connection: those in rotation, or all registered ones if none is and the
     /// load balancer fails open. With a virtual IP address, returns only its holder.
     pub(super) fn candidates(&self, spec: &ApiBalancerSpec) -> Vec<MasterId> {
         if let Balance::Held { preferred } = spec.balance {
-            return self.holder(preferred).into_iter().collect();
+            return self.virtual_ip_holder(preferred).into_iter().collect();
         }
-        let used = self.used();
+        let used = self.targets_in_rotation();
         if used.is_empty() && spec.fail_open {
             return self.backends.entries().filter(|(_, b)| b.registered).map(|(m, _)| m).collect();
         }
         used
     }
 
-    fn used(&self) -> Vec<MasterId> {
+    fn targets_in_rotation(&self) -> Vec<MasterId> {
         self.backends.entries().filter(|(_, backend)| backend.used).map(|(master, _)| master).collect()
     }
 
     /// Returns the control-plane node that holds the API's virtual IP address. If no node is healthy, the last holder
     /// keeps it.
-    pub(super) fn holder(&self, preferred: bool) -> Option<MasterId> {
-        let used = self.used();
+    pub(super) fn virtual_ip_holder(&self, preferred: bool) -> Option<MasterId> {
+        let used = self.targets_in_rotation();
         let first = used.first().copied().or(self.turn);
         match self.turn.filter(|_| !preferred) {
             Some(last) if used.contains(&last) => Some(last),
@@ -68,7 +68,7 @@ impl Rotation {
     }
 
     /// Picks the target for a new connection, excluding those already `tried`. Returns `None` if there is none.
-    pub(super) fn pick(
+    pub(super) fn pick_target(
         &mut self,
         spec: &ApiBalancerSpec,
         tried: &[MasterId],
@@ -90,7 +90,13 @@ impl Rotation {
 
     /// Returns when the target reaches the healthy or unhealthy threshold, given that its health check result changed
     /// at `now`. `silent` means that failing checks time out rather than being refused.
-    pub(super) fn marked_at(&self, target: MasterId, spec: &ApiBalancerSpec, now: Time, silent: bool) -> Time {
+    pub(super) fn threshold_reached_at(
+        &self,
+        target: MasterId,
+        spec: &ApiBalancerSpec,
+        now: Time,
+        silent: bool,
+    ) -> Time {
         let backend = self.backends[target];
         let threshold = if backend.passes { spec.healthy } else { spec.unhealthy };
         let last = now.next_tick(backend.phase, spec.interval) + spec.interval * u64::from(threshold.max(1) - 1);
@@ -105,8 +111,8 @@ mod tests {
     use crate::world::purpose::Purpose;
     use crate::world::testkit::{FakeCluster, small_spec};
 
-    fn backend(used: bool) -> Backend {
-        Backend {
+    fn api_target(used: bool) -> ApiTarget {
+        ApiTarget {
             phase: Time::ZERO,
             registered: true,
             used,
@@ -119,14 +125,16 @@ mod tests {
 
     // Source: HAProxy configuration manual, balance: roundrobin.
     #[test]
-    fn in_turn_each_target_in_use_gets_the_same_share_and_one_that_is_out_gets_none() {
+    fn round_robin_spreads_connections_evenly_over_the_targets_in_rotation() {
         let mut fake = FakeCluster::new(small_spec(), 7);
         fake.spec.control_plane.load_balancer.balance = Balance::RoundRobin;
         let spec = fake.spec.control_plane.load_balancer.clone();
-        let mut rotation = Rotation { backends: (0..3).map(|_| backend(true)).collect(), turn: None, lag: Span::ZERO };
+        let mut rotation =
+            ApiLoadBalancer { backends: (0..3).map(|_| api_target(true)).collect(), turn: None, lag: Span::ZERO };
         let ctx = fake.ctx();
-        let pick =
-            |rotation: &mut Rotation| rotation.pick(&spec, &[], || ctx.draw(Purpose::ServerPick, Name::new("x"), 0));
+        let pick = |rotation: &mut ApiLoadBalancer| {
+            rotation.pick_target(&spec, &[], || ctx.draw(Purpose::ServerPick, Name::new("x"), 0))
+        };
         let turns: Vec<Option<MasterId>> = (0..6).map(|_| pick(&mut rotation)).collect();
         assert_eq!(turns[..3], turns[3..], "in turn");
         assert!((0..3).all(|master| turns[..3].contains(&Some(MasterId(master)))), "{turns:?}");

@@ -1,9 +1,9 @@
 //! API request processing (accept, pass to etcd, respond), and the start and exit of API server processes.
 
-use super::client::{Link, REQUEST_TIMEOUT, RETRY_AFTER};
-use super::faults::needs_no_space;
-use super::request::Pending;
-use super::server::{ETCD_CHECK_TIMEOUT, Room, START_GIVES_UP, Server, Stage};
+use super::client::{ConnectionState, REQUEST_TIMEOUT, RETRY_AFTER};
+use super::faults::is_allowed_when_etcd_full;
+use super::request::PendingRequest;
+use super::server::{ApiServerState, ConcurrencyDecision, ETCD_CHECK_TIMEOUT, STARTUP_ETCD_TIMEOUT, ServerStage};
 use super::{Api, ApiEvent, ApiNotice, skew};
 use crate::base::{Span, Time, Version};
 use crate::world::ids::{ClientId, MasterId, NodeId, RequestId};
@@ -21,23 +21,23 @@ impl Api {
         if !self.clients[client].running {
             return;
         }
-        self.catch_up(client, ctx);
+        self.replay_deferred_reconnects(client, ctx);
         self.clients[client].sent += 1;
-        let one_way = self.one_way(client, ctx);
-        let (departs, arrives) = self.clients[client].sends(&change, ctx.now, one_way);
+        let one_way = self.sample_network_delay(client, ctx);
+        let (departs, arrives) = self.clients[client].schedule_send(&change, ctx.now, one_way);
         let link = self.clients[client].link;
         let (server, hung) = match link {
-            Link::To(master) => (master, false),
-            Link::Hung(master) => (master, true),
-            Link::Broken => match self.dial(client, ctx) {
+            ConnectionState::To(master) => (master, false),
+            ConnectionState::Hung(master) => (master, true),
+            ConnectionState::Broken => match self.dial(client, ctx) {
                 Ok(master) => (master, false),
                 Err((error, wasted)) => {
-                    Self::answer(reply, Err(error), departs + wasted, ctx);
+                    Self::send_response(reply, Err(error), departs + wasted, ctx);
                     return;
                 }
             },
         };
-        let pending = Pending {
+        let pending = PendingRequest {
             client,
             server,
             change,
@@ -55,28 +55,28 @@ impl Api {
         }
     }
 
-    pub(super) fn arrives(&mut self, id: RequestId, ctx: &mut Ctx<'_>) {
+    pub(super) fn on_request_arrived(&mut self, id: RequestId, ctx: &mut Ctx<'_>) {
         let Some(pending) = self.requests.get_mut(id) else { return };
         let (client, master) = (pending.client, pending.server);
         let server = &mut self.servers[master];
         match self.clients[client].link {
-            Link::To(to) if to == master => {}
+            ConnectionState::To(to) if to == master => {}
             // The client connected to another API server while the request was waiting for the rate limiter.
-            Link::To(to) => {
+            ConnectionState::To(to) => {
                 pending.server = to;
                 return ctx.at(ctx.now, Event::Api(ApiEvent::Arrives(id)));
             }
-            Link::Hung(_) => return ctx.after(REQUEST_TIMEOUT, Event::Api(ApiEvent::TimesOut(id))),
-            Link::Broken => return self.fails(id, ApiError::Reset, ctx),
+            ConnectionState::Hung(_) => return ctx.after(REQUEST_TIMEOUT, Event::Api(ApiEvent::TimesOut(id))),
+            ConnectionState::Broken => return self.fail_request(id, ApiError::Reset, ctx),
         }
-        if !server.runs() {
-            return self.fails(id, ApiError::Reset, ctx);
+        if !server.is_running() {
+            return self.fail_request(id, ApiError::Reset, ctx);
         }
         let renews = matches!(pending.change, Change::Lease { .. } | Change::Renew { .. });
-        match server.room(renews) {
-            Room::Free => {}
-            Room::Queue => return server.waiting.push_back(id),
-            Room::Refused => return ctx.after(RETRY_AFTER, Event::Api(ApiEvent::Arrives(id))),
+        match server.check_concurrency(renews) {
+            ConcurrencyDecision::Free => {}
+            ConcurrencyDecision::Queue => return server.waiting.push_back(id),
+            ConcurrencyDecision::Refused => return ctx.after(RETRY_AFTER, Event::Api(ApiEvent::Arrives(id))),
         }
         if server.queue > Span::ZERO && !pending.queued && !renews {
             pending.queued = true;
@@ -84,38 +84,38 @@ impl Api {
         }
         server.in_flight += 1;
         pending.taken = true;
-        if !self.asks_webhooks(id, ctx) {
-            self.proposes(id, ctx);
+        if !self.start_admission(id, ctx) {
+            self.propose_to_etcd(id, ctx);
         }
     }
 
     /// Passes an admitted request to the API server's etcd member.
-    pub(super) fn proposes(&mut self, id: RequestId, ctx: &mut Ctx<'_>) {
+    pub(super) fn propose_to_etcd(&mut self, id: RequestId, ctx: &mut Ctx<'_>) {
         let Some(pending) = self.requests.get_mut(id) else { return };
         let master = pending.server;
         if ctx.net.etcd_cut {
-            return self.hangs_in_etcd(id, ctx);
+            return self.wait_for_etcd(id, ctx);
         }
         let etcd = || ctx.spec.control_plane.etcd_of(self.servers[master].version);
-        if self.etcd_full && !needs_no_space(&pending.change, etcd()) {
-            return self.fails(id, ApiError::Unavailable, ctx);
+        if self.etcd_full && !is_allowed_when_etcd_full(&pending.change, etcd()) {
+            return self.fail_request(id, ApiError::Unavailable, ctx);
         }
         pending.proposed = true;
         ctx.notify(Notice::Api(ApiNotice::Propose(master, id)));
     }
 
     /// Leaves a request waiting for etcd to become reachable, until the request times out.
-    fn hangs_in_etcd(&mut self, id: RequestId, ctx: &mut Ctx<'_>) {
+    fn wait_for_etcd(&mut self, id: RequestId, ctx: &mut Ctx<'_>) {
         ctx.after(REQUEST_TIMEOUT, Event::Api(ApiEvent::TimesOut(id)));
     }
 
     /// Resumes the requests that were waiting for etcd, now that it is reachable again (the etcd client's
     /// WaitForReady).
     pub fn etcd_reached(&mut self, ctx: &mut Ctx<'_>) {
-        let hanging = self.requests.matching(|pending| pending.taken && !pending.proposed && !pending.admitting);
+        let hanging = self.requests.ids_matching(|pending| pending.taken && !pending.proposed && !pending.admitting);
         for id in hanging {
             let Some(pending) = self.requests.get_mut(id) else { continue };
-            if self.servers[pending.server].runs() && self.servers[pending.server].etcd {
+            if self.servers[pending.server].is_running() && self.servers[pending.server].etcd {
                 pending.proposed = true;
                 ctx.notify(Notice::Api(ApiNotice::Propose(pending.server, id)));
             }
@@ -131,11 +131,11 @@ impl Api {
             // The etcd member is refusing connections. The etcd client waits until one accepts (WaitForReady).
             Err(ApiError::Refused) => {
                 pending.proposed = false;
-                self.hangs_in_etcd(id, ctx);
+                self.wait_for_etcd(id, ctx);
                 return None;
             }
             Err(error) => {
-                self.fails(id, error, ctx);
+                self.fail_request(id, error, ctx);
                 return None;
             }
         }
@@ -148,7 +148,7 @@ impl Api {
     }
 
     /// Returns the client that sent the request, if the request is still in flight.
-    pub(crate) fn sender(&mut self, id: RequestId) -> Option<ClientId> {
+    pub(crate) fn client_of_request(&mut self, id: RequestId) -> Option<ClientId> {
         self.requests.get_mut(id).map(|pending| pending.client)
     }
 
@@ -156,18 +156,18 @@ impl Api {
     pub fn applied(&mut self, id: RequestId, result: Outcome, ctx: &mut Ctx<'_>) {
         let Some(pending) = self.requests.remove(id) else { return };
         if pending.taken {
-            self.release(pending.server, ctx);
+            self.release_request_slot(pending.server, ctx);
         }
         if result.is_ok() && !matches!(pending.reply, Reply::Always(_)) {
             return;
         }
-        let back = ctx.now + self.one_way(pending.client, ctx);
-        Self::answer(pending.reply, result, back, ctx);
+        let back = ctx.now + self.sample_network_delay(pending.client, ctx);
+        Self::send_response(pending.reply, result, back, ctx);
     }
 
     /// Fails a request for its client. If it was already proposed, etcd may still commit it, so it is kept until the
     /// outcome is known.
-    pub(super) fn fails(&mut self, id: RequestId, error: ApiError, ctx: &mut Ctx<'_>) {
+    pub(super) fn fail_request(&mut self, id: RequestId, error: ApiError, ctx: &mut Ctx<'_>) {
         let Some(pending) = self.requests.get_mut(id) else { return };
         let (server, reply, taken) = (pending.server, pending.reply, pending.taken);
         if pending.proposed {
@@ -177,21 +177,21 @@ impl Api {
             self.requests.remove(id);
         }
         if taken {
-            self.release(server, ctx);
+            self.release_request_slot(server, ctx);
         }
-        Self::answer(reply, Err(error), ctx.now, ctx);
+        Self::send_response(reply, Err(error), ctx.now, ctx);
     }
 
-    pub(super) fn release(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
+    pub(super) fn release_request_slot(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
         let server = &mut self.servers[master];
         server.in_flight = server.in_flight.saturating_sub(1);
         if let Some(next) = server.waiting.pop_front() {
             ctx.at(ctx.now, Event::Api(ApiEvent::Arrives(next)));
         }
-        self.may_exit(master, ctx);
+        self.exit_if_drained(master, ctx);
     }
 
-    fn answer(reply: Reply, result: Outcome, at: Time, ctx: &mut Ctx<'_>) {
+    fn send_response(reply: Reply, result: Outcome, at: Time, ctx: &mut Ctx<'_>) {
         let business = |error| {
             matches!(
                 error,
@@ -220,49 +220,49 @@ impl Api {
     pub fn start(&mut self, master: MasterId, node: NodeId, version: Version, ctx: &mut Ctx<'_>) {
         // A previous process that has closed its listener would not block the new one. As a simplification it exits
         // now, which ends its remaining watches slightly early.
-        self.exits(master, ctx);
+        self.exit_process(master, ctx);
         let server = &mut self.servers[master];
         server.node = node;
         server.version = version;
-        server.stage = Stage::Starting;
+        server.stage = ServerStage::Starting;
         server.generation += 1;
         server.starts += 1;
         server.in_flight = 0;
         (server.leaderless, server.caches_from) = (None, Time::ZERO);
-        let wait = ctx.spec.control_plane.api_server.listen.sample(&mut self.start_draw(master, 0, ctx));
+        let wait = ctx.spec.control_plane.api_server.listen.sample(&mut self.startup_rng(master, 0, ctx));
         let generation = self.servers[master].generation;
         ctx.after(wait, Event::Api(ApiEvent::Listens { master, generation }));
     }
 
-    fn start_draw(&self, master: MasterId, part: u64, ctx: &Ctx<'_>) -> crate::engine::Draw {
+    fn startup_rng(&self, master: MasterId, part: u64, ctx: &Ctx<'_>) -> crate::engine::Draw {
         let server = &self.servers[master];
         ctx.draw(Purpose::ProcessStart, server.name, u64::from(server.starts) * 2 + part)
     }
 
-    pub(super) fn listens(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
-        self.servers[master].stage = Stage::Listening;
+    pub(super) fn start_listening(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
+        self.servers[master].stage = ServerStage::Listening;
         let server = self.servers[master].version;
         if let Some(client) = self.live_versions().find(|other| !skew::allows_servers(*other, server)) {
             ctx.note(Fact::SkewBroken { master, server, client });
         }
         match self.servers[master].etcd {
-            true => self.fills_caches(master, ctx),
-            false => self.watch_liveness(master, ctx),
+            true => self.schedule_readiness(master, ctx),
+            false => self.schedule_liveness_restart(master, ctx),
         }
         self.check_health(master, ctx);
-        self.unpark(master, ctx);
+        self.resume_deferred_reconnects(master, ctx);
         ctx.notify(Notice::Api(ApiNotice::ServerChanged(master)));
     }
 
-    fn fills_caches(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
-        let wait = ctx.spec.control_plane.api_server.ready.sample(&mut self.start_draw(master, 1, ctx));
+    fn schedule_readiness(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
+        let wait = ctx.spec.control_plane.api_server.ready.sample(&mut self.startup_rng(master, 1, ctx));
         let generation = self.servers[master].generation;
         ctx.after(wait, Event::Api(ApiEvent::Readies { master, generation }));
     }
 
-    pub(super) fn readies(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
-        if self.servers[master].stage == Stage::Listening && self.servers[master].etcd {
-            self.servers[master].stage = Stage::Ready;
+    pub(super) fn become_ready(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
+        if self.servers[master].stage == ServerStage::Listening && self.servers[master].etcd {
+            self.servers[master].stage = ServerStage::Ready;
             ctx.note(Fact::ServerReady { master });
             ctx.notify(Notice::Api(ApiNotice::ServerChanged(master)));
             self.check_health(master, ctx);
@@ -273,17 +273,17 @@ impl Api {
     pub fn signal(&mut self, master: MasterId, signal: Signal, ctx: &mut Ctx<'_>) {
         let server = &mut self.servers[master];
         match (server.stage, signal) {
-            (Stage::Down | Stage::Closing, Signal::Term) => {}
-            (_, Signal::Kill) => self.exits(master, ctx),
-            (Stage::Starting, Signal::Term) => self.exits(master, ctx),
-            (Stage::Listening | Stage::Ready | Stage::Leaving, Signal::Term) => {
-                server.stage = Stage::Leaving;
+            (ServerStage::Down | ServerStage::Closing, Signal::Term) => {}
+            (_, Signal::Kill) => self.exit_process(master, ctx),
+            (ServerStage::Starting, Signal::Term) => self.exit_process(master, ctx),
+            (ServerStage::Listening | ServerStage::Ready | ServerStage::Leaving, Signal::Term) => {
+                server.stage = ServerStage::Leaving;
                 server.generation += 1;
                 server.liveness += 1;
                 let generation = server.generation;
                 ctx.note(Fact::ServerStopping { master });
                 ctx.after(ctx.spec.control_plane.api_server.grace, Event::Api(ApiEvent::Killed { master, generation }));
-                self.leaves(master, ctx);
+                self.schedule_listener_close(master, ctx);
                 self.check_health(master, ctx);
                 ctx.notify(Notice::Api(ApiNotice::ServerChanged(master)));
             }
@@ -292,15 +292,15 @@ impl Api {
 
     /// Ends the API server process. Its connections are closed, except that remote clients hang if the host is
     /// unreachable.
-    pub(super) fn exits(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
+    pub(super) fn exit_process(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
         let server = &mut self.servers[master];
         // This also cancels any scheduled restart.
         server.generation += 1;
         server.liveness += 1;
-        if server.stage == Stage::Down {
+        if server.stage == ServerStage::Down {
             return;
         }
-        server.stage = Stage::Down;
+        server.stage = ServerStage::Down;
         server.in_flight = 0;
         // Queued requests are retried now and find their connection closed.
         for id in std::mem::take(&mut server.waiting) {
@@ -311,14 +311,14 @@ impl Api {
         for client in self.clients.ids() {
             let local = matches!(self.clients[client].route, super::Route::Local(_));
             match self.clients[client].link {
-                Link::To(to) if to == master && (heard || local) => self.breaks(client, ctx),
-                Link::To(to) if to == master => self.hangs(client, ctx),
-                Link::To(_) | Link::Hung(_) | Link::Broken => {}
+                ConnectionState::To(to) if to == master && (heard || local) => self.close_connection(client, ctx),
+                ConnectionState::To(to) if to == master => self.hang_connection(client, ctx),
+                ConnectionState::To(_) | ConnectionState::Hung(_) | ConnectionState::Broken => {}
             }
         }
         // A client that moved on after GOAWAY still waits for its earlier requests on the old connection.
-        for request in self.requests.matching(|pending| heard && pending.server == master && pending.taken) {
-            self.fails(request, ApiError::Reset, ctx);
+        for request in self.requests.ids_matching(|pending| heard && pending.server == master && pending.taken) {
+            self.fail_request(request, ApiError::Reset, ctx);
         }
         self.check_health(master, ctx);
         ctx.notify(Notice::Api(ApiNotice::ServerChanged(master)));
@@ -336,25 +336,25 @@ impl Api {
         let generation = server.liveness;
         if serves {
             server.etcd_missed = false;
-            self.refills_caches(master, ctx);
-            if self.servers[master].stage == Stage::Listening {
-                self.fills_caches(master, ctx);
+            self.refill_watch_caches(master, ctx);
+            if self.servers[master].stage == ServerStage::Listening {
+                self.schedule_readiness(master, ctx);
             }
-            self.tell_clients_of(master, ctx);
+            self.notify_clients_of(master, ctx);
         } else {
             ctx.after(ETCD_CHECK_TIMEOUT, Event::Api(ApiEvent::EtcdMissed { master, generation }));
-            ctx.after(super::client::SILENCE_NOTICED, Event::Api(ApiEvent::StallNoticed { master, generation }));
-            self.watch_liveness(master, ctx);
-            self.mark_unserved(master, ctx.now);
-            self.tell_elected_of(master, ctx);
+            ctx.after(super::client::CUT_OFF_THRESHOLD, Event::Api(ApiEvent::StallNoticed { master, generation }));
+            self.schedule_liveness_restart(master, ctx);
+            self.record_outage_start(master, ctx.now);
+            self.notify_elected_clients_of(master, ctx);
         }
-        self.stays_listed(master, ctx);
+        self.reschedule_deregistration(master, ctx);
         self.check_health(master, ctx);
     }
 
     /// Schedules the restart of an API server that has no etcd. A ready server is killed by its liveness probe, and one
     /// that is still starting exits by itself.
-    fn watch_liveness(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
+    fn schedule_liveness_restart(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
         let flags = &ctx.spec.control_plane.api_server;
         if !flags.liveness {
             return;
@@ -362,9 +362,13 @@ impl Api {
         let (server, generation) = (&self.servers[master], self.servers[master].liveness);
         let phase = ctx.draw(Purpose::ProbePhase, server.name, 0).span_below(super::server::LIVENESS_PERIOD);
         let at = match server.stage {
-            Stage::Listening => ctx.now + START_GIVES_UP,
-            Stage::Down | Stage::Starting | Stage::Ready | Stage::Leaving | Stage::Closing => {
-                Server::liveness_kill(Time::ZERO + phase, ctx.now, flags.liveness_failures)
+            ServerStage::Listening => ctx.now + STARTUP_ETCD_TIMEOUT,
+            ServerStage::Down
+            | ServerStage::Starting
+            | ServerStage::Ready
+            | ServerStage::Leaving
+            | ServerStage::Closing => {
+                ApiServerState::liveness_kill_at(Time::ZERO + phase, ctx.now, flags.liveness_failures)
             }
         };
         ctx.at(at, Event::Api(ApiEvent::LivenessFails { master, generation }));
@@ -372,22 +376,22 @@ impl Api {
 
     /// Records `now` as the time at which writes began to fail for this API server's clients. Most clients notice only
     /// if the outage lasts.
-    pub(super) fn mark_unserved(&mut self, master: MasterId, now: Time) {
+    pub(super) fn record_outage_start(&mut self, master: MasterId, now: Time) {
         for client in self.clients.iter_mut() {
-            if client.link == Link::To(master) && client.served {
+            if client.link == ConnectionState::To(master) && client.served {
                 client.unserved_since = now;
             }
         }
     }
 
-    pub(super) fn liveness_fails(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
-        if self.servers[master].stage == Stage::Down {
+    pub(super) fn on_liveness_failure(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
+        if self.servers[master].stage == ServerStage::Down {
             return;
         }
-        self.exits(master, ctx);
+        self.exit_process(master, ctx);
         let server = &mut self.servers[master];
         server.restarts += 1;
-        let (generation, wait) = (server.generation, server.restart_wait() + Span::secs(1));
+        let (generation, wait) = (server.generation, server.restart_backoff() + Span::secs(1));
         ctx.after(wait, Event::Api(ApiEvent::Starts { master, generation }));
     }
 }

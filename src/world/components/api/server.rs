@@ -10,24 +10,24 @@ use crate::world::ids::{NodeId, RequestId};
 pub(super) const LIVENESS_PERIOD: Span = Span::secs(10);
 /// A starting API server exits after this long if it cannot reach etcd. Source: apiserver
 /// `pkg/storage/storagebackend/factory/etcd3.go`, dialTimeout.
-pub(super) const START_GIVES_UP: Span = Span::secs(20);
+pub(super) const STARTUP_ETCD_TIMEOUT: Span = Span::secs(20);
 /// Timeout of the API server's etcd health and readiness checks. Source: apiserver
 /// `pkg/storage/storagebackend/config.go` DefaultHealthcheckTimeout, DefaultReadinessTimeout.
 pub(super) const ETCD_CHECK_TIMEOUT: Span = Span::secs(2);
 /// Initial restart backoff: from the second restart on, the kubelet waits 10 s, 20 s, and so on up to 300 s.
 /// Source: kubelet `MaxContainerBackOff`.
-const BACKOFF_BASE: Span = Span::secs(10);
-const BACKOFF_MAX: Span = Span::secs(300);
+const RESTART_BACKOFF_BASE: Span = Span::secs(10);
+const RESTART_BACKOFF_MAX: Span = Span::secs(300);
 /// Maximum concurrent writes per API server. Without API Priority and Fairness, further writes are rejected.
 /// Source: `--max-mutating-requests-inflight`.
-const WRITES_MAX: u32 = 200;
+const MAX_INFLIGHT_WRITES: u32 = 200;
 /// Maximum concurrent requests of all kinds under API Priority and Fairness; further requests are queued. Source:
 /// apiserver `pkg/server/config.go`, the sum of `--max-requests-inflight` and `--max-mutating-requests-inflight`.
-const SEATS: u32 = 600;
+const APF_SEATS: u32 = 600;
 
 /// Lifecycle stage of an API server process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Stage {
+pub(super) enum ServerStage {
     /// The process is not running.
     Down,
     /// The process is running but not listening yet.
@@ -44,23 +44,23 @@ pub(super) enum Stage {
 
 /// The deadlines that a terminating API server waits for before it closes its listener.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Leaving {
+pub(super) struct ShutdownDeadlines {
     /// When the shutdown delay ends.
     pub(super) delayed_until: Time,
     /// When the API server has removed its address from the `kubernetes` Service's endpoints, or gives up trying.
     pub(super) listed_until: Time,
 }
 
-impl Leaving {
+impl ShutdownDeadlines {
     /// Returns when the API server closes its listener.
-    pub(super) fn ends(self) -> Time {
+    pub(super) fn listener_closes_at(self) -> Time {
         self.delayed_until.max(self.listed_until)
     }
 }
 
 /// Whether an API server can process a new request now, queues it or rejects it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Room {
+pub(super) enum ConcurrencyDecision {
     Free,
     Queue,
     Refused,
@@ -68,11 +68,11 @@ pub(super) enum Room {
 
 /// The state of the API server on one control-plane node.
 #[derive(Clone, Debug)]
-pub(super) struct Server {
+pub(super) struct ApiServerState {
     pub(super) name: Name,
     pub(super) node: NodeId,
     pub(super) version: Version,
-    pub(super) stage: Stage,
+    pub(super) stage: ServerStage,
     /// Incremented when the process starts, receives SIGTERM or exits, so that stale lifecycle events are ignored.
     pub(super) generation: u32,
     /// Incremented when etcd availability changes or the process stops, so that stale liveness and etcd outage events
@@ -87,7 +87,7 @@ pub(super) struct Server {
     /// When the watch caches are filled and can deliver events again.
     pub(super) caches_from: Time,
     /// During shutdown, the deadlines until which the API server keeps listening.
-    pub(super) leaving: Leaving,
+    pub(super) leaving: ShutdownDeadlines,
     /// During shutdown, whether a client behind the load balancer still has a watch open, which delays the exit.
     pub(super) watched: bool,
     /// Number of requests being processed.
@@ -108,10 +108,10 @@ pub(super) struct Server {
     pub(super) flap: u32,
 }
 
-impl Server {
-    pub(super) fn new(name: Name, node: NodeId, version: Version) -> Server {
-        let stage = Stage::Down;
-        Server {
+impl ApiServerState {
+    pub(super) fn new(name: Name, node: NodeId, version: Version) -> ApiServerState {
+        let stage = ServerStage::Down;
+        ApiServerState {
             name,
             node,
             version,
@@ -122,7 +122,7 @@ impl Server {
             etcd_missed: true,
             leaderless: None,
             caches_from: Time::ZERO,
-            leaving: Leaving::default(),
+            leaving: ShutdownDeadlines::default(),
             watched: false,
             in_flight: 0,
             waiting: VecDeque::new(),
@@ -136,50 +136,50 @@ impl Server {
     }
 
     /// Whether the API server accepts new connections.
-    pub(super) fn accepts(&self) -> bool {
+    pub(super) fn accepts_connections(&self) -> bool {
         match self.stage {
-            Stage::Listening | Stage::Ready | Stage::Leaving => true,
-            Stage::Down | Stage::Starting | Stage::Closing => false,
+            ServerStage::Listening | ServerStage::Ready | ServerStage::Leaving => true,
+            ServerStage::Down | ServerStage::Starting | ServerStage::Closing => false,
         }
     }
 
     /// Decides whether a new request is processed, queued or rejected. Under API Priority and Fairness, Lease renewals
     /// (`renews`) have their own seats. Source: KEP-1040, priority levels leader-election and node-high.
-    pub(super) fn room(&self, renews: bool) -> Room {
-        if self.in_flight < WRITES_MAX {
-            return Room::Free;
+    pub(super) fn check_concurrency(&self, renews: bool) -> ConcurrencyDecision {
+        if self.in_flight < MAX_INFLIGHT_WRITES {
+            return ConcurrencyDecision::Free;
         }
         match Behaviour::of(self.version).queues_requests {
-            true if renews || self.in_flight < SEATS => Room::Free,
-            true => Room::Queue,
-            false => Room::Refused,
+            true if renews || self.in_flight < APF_SEATS => ConcurrencyDecision::Free,
+            true => ConcurrencyDecision::Queue,
+            false => ConcurrencyDecision::Refused,
         }
     }
 
     /// Whether this process still holds the port, so that a new API server could not bind it.
     pub(super) fn holds_port(&self) -> bool {
         match self.stage {
-            Stage::Starting | Stage::Listening | Stage::Ready | Stage::Leaving => true,
-            Stage::Down | Stage::Closing => false,
+            ServerStage::Starting | ServerStage::Listening | ServerStage::Ready | ServerStage::Leaving => true,
+            ServerStage::Down | ServerStage::Closing => false,
         }
     }
 
     /// Whether the API server process is running.
-    pub(super) fn runs(&self) -> bool {
-        self.stage != Stage::Down
+    pub(super) fn is_running(&self) -> bool {
+        self.stage != ServerStage::Down
     }
 
     /// Returns the kubelet's backoff before it restarts the API server after a liveness failure.
-    pub(super) fn restart_wait(&self) -> Span {
+    pub(super) fn restart_backoff(&self) -> Span {
         match self.restarts {
             0 | 1 => Span::ZERO,
-            n => (BACKOFF_BASE * (1 << (n - 2).min(5))).min(BACKOFF_MAX),
+            n => (RESTART_BACKOFF_BASE * (1 << (n - 2).min(5))).min(RESTART_BACKOFF_MAX),
         }
     }
 
     /// Returns when the liveness probe reaches `failures` consecutive failures if it fails from `now` on. The probe
     /// runs at `phase + k * LIVENESS_PERIOD`.
-    pub(super) fn liveness_kill(phase: Time, now: Time, failures: u32) -> Time {
+    pub(super) fn liveness_kill_at(phase: Time, now: Time, failures: u32) -> Time {
         now.next_tick(phase, LIVENESS_PERIOD) + LIVENESS_PERIOD * u64::from(failures.saturating_sub(1))
     }
 }
@@ -194,7 +194,7 @@ mod tests {
         let phase = Time::from_nanos(3);
         for second in 0..30 {
             let now = Time::ZERO + Span::secs(second);
-            let wait = Server::liveness_kill(phase, now, 8).since(now);
+            let wait = ApiServerState::liveness_kill_at(phase, now, 8).since(now);
             assert!(wait >= Span::secs(70) && wait <= Span::secs(80), "{wait}");
         }
     }

@@ -7,15 +7,15 @@ use crate::world::behaviour::Behaviour;
 use crate::world::tables::watch::ClientKind;
 
 /// Maximum number of minor versions by which a controller manager or scheduler may be older than its API server.
-const ELECTED_SKEW: u16 = 1;
+const MAX_CONTROLLER_SKEW: u16 = 1;
 /// Maximum difference in minor version between two API servers of one cluster.
-const SERVERS_SKEW: u16 = 1;
+const MAX_API_SERVER_SKEW: u16 = 1;
 
 /// Whether the skew policy allows a client of this kind at version `client` to use an API server at version `server`.
-pub(super) fn allows(kind: ClientKind, client: Version, server: Version) -> bool {
+pub(super) fn allows_client(kind: ClientKind, client: Version, server: Version) -> bool {
     let older = match kind {
         ClientKind::Kubelet(_) => Behaviour::of(client).kubelet_skew,
-        ClientKind::Elected(..) => ELECTED_SKEW,
+        ClientKind::Elected(..) => MAX_CONTROLLER_SKEW,
         // A kube-proxy has the version of its kubelet, which shows the breach; and not every proxy is simulated.
         ClientKind::Proxy(_) | ClientKind::Router(..) | ClientKind::Operator(_) => return true,
     };
@@ -24,7 +24,7 @@ pub(super) fn allows(kind: ClientKind, client: Version, server: Version) -> bool
 
 /// Whether two API servers may serve one cluster.
 pub(super) fn allows_servers(one: Version, other: Version) -> bool {
-    one.minor.abs_diff(other.minor) <= SERVERS_SKEW
+    one.minor.abs_diff(other.minor) <= MAX_API_SERVER_SKEW
 }
 
 #[cfg(test)]
@@ -33,26 +33,39 @@ mod tests {
     use crate::world::ids::{MasterId, NodeId};
     use crate::world::store::Component;
 
-    fn v(minor: u16) -> Version {
+    fn minor_version(minor: u16) -> Version {
         Version::new(1, minor, 0)
     }
 
     #[test]
     fn a_kubelet_is_never_newer_and_at_most_two_or_from_1_25_three_minors_older() {
         let kubelet = ClientKind::Kubelet(NodeId(0));
-        assert!(allows(kubelet, v(14), v(16)) && !allows(kubelet, v(14), v(17)));
-        assert!(allows(kubelet, v(25), v(28)) && !allows(kubelet, v(25), v(29)));
-        assert!(!allows(kubelet, v(15), v(14)));
+        assert!(
+            allows_client(kubelet, minor_version(14), minor_version(16))
+                && !allows_client(kubelet, minor_version(14), minor_version(17))
+        );
+        assert!(
+            allows_client(kubelet, minor_version(25), minor_version(28))
+                && !allows_client(kubelet, minor_version(25), minor_version(29))
+        );
+        assert!(!allows_client(kubelet, minor_version(15), minor_version(14)));
     }
 
     #[test]
     fn a_controller_manager_is_at_most_one_minor_older() {
         let manager = ClientKind::Elected(Component::ControllerManager, MasterId(0));
-        assert!(allows(manager, v(14), v(15)) && !allows(manager, v(14), v(16)) && !allows(manager, v(15), v(14)));
+        assert!(
+            allows_client(manager, minor_version(14), minor_version(15))
+                && !allows_client(manager, minor_version(14), minor_version(16))
+                && !allows_client(manager, minor_version(15), minor_version(14))
+        );
     }
 
     #[test]
     fn api_servers_are_at_most_one_minor_apart() {
-        assert!(allows_servers(v(14), v(15)) && !allows_servers(v(14), v(16)));
+        assert!(
+            allows_servers(minor_version(14), minor_version(15))
+                && !allows_servers(minor_version(14), minor_version(16))
+        );
     }
 }

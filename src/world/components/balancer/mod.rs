@@ -10,10 +10,10 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use nodes::{Nodes, TargetChange};
+use nodes::{NodeTargets, TargetChange};
 use target_group::{Backend, TargetGroup};
 
-use crate::base::{Id, IdVec, Name, Shared, Span, Time, Version};
+use crate::base::{CopyOnWrite, Id, IdVec, Name, Span, Time, Version};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, ClientId, NodeId, PodId, PoolId};
 use crate::world::messages::effects::{Ctx, Notice, Reply};
@@ -25,11 +25,11 @@ use crate::world::tables::serving::Serving;
 use crate::world::tables::targets::{Splice, Target};
 
 /// The period of the service controller's node sync. Source: `nodeSyncPeriod`, service controller.
-const NODE_SYNC: Span = Span::secs(100);
+const NODE_SYNC_PERIOD: Span = Span::secs(100);
 
 /// How often the load balancer controller polls the health of a target whose pod waits at a readiness gate.
 /// Source: aws-load-balancer-controller `pkg/targetgroupbinding/resource_manager.go`, the target health's requeue.
-const HEALTH_POLL: Span = Span::secs(15);
+const HEALTH_POLL_INTERVAL: Span = Span::secs(15);
 
 /// An event of an external load balancer or its controller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,10 +76,10 @@ struct Balancer {
 /// All external load balancers.
 #[derive(Clone, Debug, Default)]
 pub struct Balancers {
-    apps: IdVec<AppId, Option<Shared<Balancer>>>,
+    apps: IdVec<AppId, Option<CopyOnWrite<Balancer>>>,
     /// The workloads that have a load balancer, sorted.
-    balanced: Shared<Vec<AppId>>,
-    nodes: Nodes,
+    balanced: CopyOnWrite<Vec<AppId>>,
+    nodes: NodeTargets,
     is_sync_scheduled: bool,
     /// The version-specific behaviour and the API client of the leading controller manager, if there is one.
     controller: Option<(Behaviour, ClientId)>,
@@ -94,13 +94,13 @@ impl Balancers {
     pub fn new(ctx: &Ctx<'_>) -> Balancers {
         let empty = |spec: &ServiceBalancerSpec| {
             let group = TargetGroup::new(spec.fail_open);
-            Shared::from(Balancer { group, pod_indices: BTreeMap::new(), wanted_pods: BTreeSet::new() })
+            CopyOnWrite::from(Balancer { group, pod_indices: BTreeMap::new(), wanted_pods: BTreeSet::new() })
         };
         let apps = &ctx.spec.apps;
-        let phase = ctx.draw(Purpose::Phase, Name::new("service-controller"), 0).span_below(NODE_SYNC);
+        let phase = ctx.draw(Purpose::Phase, Name::new("service-controller"), 0).span_below(NODE_SYNC_PERIOD);
         Balancers {
             apps: apps.iter().map(|app| app.balancer.as_ref().map(empty)).collect(),
-            balanced: Shared::from(Vec::from_iter(apps.ids().filter(|app| apps[*app].balancer.is_some()))),
+            balanced: CopyOnWrite::from(Vec::from_iter(apps.ids().filter(|app| apps[*app].balancer.is_some()))),
             sync_phase: Time::ZERO + phase,
             ..Balancers::default()
         }
@@ -118,8 +118,8 @@ impl Balancers {
 
     /// Updates `targets`, the result of the previous call for `app`, to equal [`Balancers::used`]. Returns the part of it
     /// that was replaced.
-    pub(crate) fn publish(&mut self, app: AppId, targets: &mut Vec<Target>) -> Splice {
-        self.group_mut(app).map(|group| group.publish(targets)).unwrap_or_default()
+    pub(crate) fn publish_targets(&mut self, app: AppId, targets: &mut Vec<Target>) -> Splice {
+        self.target_group_mut(app).map(|group| group.publish(targets)).unwrap_or_default()
     }
 
     /// Sets the initial steady state: every wanted target is registered, and is in service if its health check passes.
@@ -134,7 +134,7 @@ impl Balancers {
             let wanted = if spec.to_pods { balancer.sync_pods(app, spec, ctx) } else { nodes.clone() };
             for change in wanted {
                 let mut backend = new_backend(&change, app, spec, ctx);
-                let passes = passes(change.target, app, spec, ctx);
+                let passes = passes_health_check(change.target, app, spec, ctx);
                 (backend.is_wanted, backend.passes, backend.next_in_service) = (true, passes, passes);
                 balancer.group.backends.push(backend);
                 balancer.group.set_registered(change.index, true);
@@ -164,7 +164,7 @@ impl Balancers {
                 let mut draw = ctx.draw(Purpose::Balancer, Name::new("sync"), self.triggered_syncs);
                 ctx.now + ctx.spec.timings.watch.sample(&mut draw)
             }
-            false => ctx.now.next_tick(self.sync_phase, NODE_SYNC),
+            false => ctx.now.next_tick(self.sync_phase, NODE_SYNC_PERIOD),
         };
         ctx.at(at, Event::Balancer(BalancerEvent::SyncsNodes));
     }
@@ -172,7 +172,7 @@ impl Balancers {
     /// Reconciles pod targets immediately, because their controller watches EndpointSlices.
     pub fn endpoints_changed(&mut self, app: AppId, ctx: &mut Ctx<'_>) {
         if self.controller.is_some() {
-            self.sync(app, &[], ctx);
+            self.sync_targets(app, &[], ctx);
         }
     }
 
@@ -184,7 +184,7 @@ impl Balancers {
                 let Some((behaviour, _)) = self.controller else { return };
                 let nodes = self.nodes.sync(&behaviour, ctx);
                 for app in self.balanced.clone().iter() {
-                    self.sync(*app, &nodes, ctx);
+                    self.sync_targets(*app, &nodes, ctx);
                 }
             }
             BalancerEvent::Settles { app, target, generation } => {
@@ -206,7 +206,7 @@ impl Balancers {
         self.apps[app].as_ref()?.group.backends.get(index as usize)
     }
 
-    fn group_mut(&mut self, app: AppId) -> Option<&mut TargetGroup> {
+    fn target_group_mut(&mut self, app: AppId) -> Option<&mut TargetGroup> {
         self.apps[app].as_mut().map(|balancer| &mut balancer.group)
     }
 
@@ -215,7 +215,7 @@ impl Balancers {
         let is_due =
             |backend: &Backend| backend.is_wanted && !backend.is_registered() && backend.registered_at <= ctx.now;
         if self.backend(app, index).is_some_and(is_due)
-            && let Some(group) = self.group_mut(app)
+            && let Some(group) = self.target_group_mut(app)
         {
             group.set_registered(index, true);
             if group.is_failing_open() {
@@ -226,7 +226,7 @@ impl Balancers {
 
     /// Takes a target in or out of service, and closes its connections if the load balancer does so.
     fn complete_transition(&mut self, app: AppId, index: u32, ctx: &mut Ctx<'_>) {
-        let (Some(spec), Some(group)) = (&ctx.spec.apps[app].balancer, self.group_mut(app)) else { return };
+        let (Some(spec), Some(group)) = (&ctx.spec.apps[app].balancer, self.target_group_mut(app)) else { return };
         let backend = group.backends[index as usize].clone();
         group.set_in_service(index, backend.next_in_service);
         if backend.is_in_service() != backend.next_in_service {
@@ -255,18 +255,18 @@ impl Balancers {
         if let Some((_, client)) = self.controller.filter(|_| backend.is_in_service()) {
             ctx.write(client, Change::PodStatus { pod, phase: Phase::Running, ready: true }, Reply::Never);
         }
-        ctx.after(HEALTH_POLL, Event::Balancer(BalancerEvent::AsksHealth { app, target: index }));
+        ctx.after(HEALTH_POLL_INTERVAL, Event::Balancer(BalancerEvent::AsksHealth { app, target: index }));
     }
 
     /// Reconciles the workload's pod targets, or applies `nodes` if its targets are nodes.
-    fn sync(&mut self, app: AppId, nodes: &[TargetChange], ctx: &mut Ctx<'_>) {
+    fn sync_targets(&mut self, app: AppId, nodes: &[TargetChange], ctx: &mut Ctx<'_>) {
         let (Some(spec), Some(balancer)) = (&ctx.spec.apps[app].balancer, &mut self.apps[app]) else { return };
         let pods = spec.to_pods.then(|| balancer.sync_pods(app, spec, ctx));
         for change in pods.as_deref().unwrap_or(nodes) {
             if change.index as usize == balancer.group.backends.len() {
                 balancer.group.backends.push(new_backend(change, app, spec, ctx));
             }
-            set_wanted(&mut balancer.group, app, change.index, change.is_wanted, ctx);
+            set_target_wanted(&mut balancer.group, app, change.index, change.is_wanted, ctx);
         }
     }
 
@@ -274,32 +274,32 @@ impl Balancers {
     pub fn deregister(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let Some(index) = self.nodes.deregister(node) else { return };
         let apps = &ctx.spec.apps;
-        for &app in self.balanced.iter().filter(|app| targets_nodes(&apps[**app])) {
+        for &app in self.balanced.iter().filter(|app| has_node_targets(&apps[**app])) {
             if let Some(balancer) = &mut self.apps[app] {
-                set_wanted(&mut balancer.group, app, index, false, ctx);
+                set_target_wanted(&mut balancer.group, app, index, false, ctx);
             }
         }
     }
 
     /// Re-evaluates a node's health checks on all load balancers after its rules, power or network link changed.
     pub fn node_changed(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        let Some(index) = self.nodes.index(node) else { return };
+        let Some(index) = self.nodes.target_index(node) else { return };
         let apps = &ctx.spec.apps;
-        for &app in self.balanced.clone().iter().filter(|app| targets_nodes(&apps[**app])) {
+        for &app in self.balanced.clone().iter().filter(|app| has_node_targets(&apps[**app])) {
             self.check_health(app, index, ctx);
         }
     }
 
     /// Like [`Balancers::node_changed`] after a kube-proxy sync from revision `from` to `to`, but skips the load
     /// balancers whose endpoints and pods are unchanged.
-    pub(crate) fn rules_changed(&mut self, node: NodeId, from: Revision, to: Revision, ctx: &mut Ctx<'_>) {
+    pub(crate) fn on_proxy_rules_changed(&mut self, node: NodeId, from: Revision, to: Revision, ctx: &mut Ctx<'_>) {
         if from == Revision(0) {
             return self.node_changed(node, ctx);
         }
-        let Some(index) = self.nodes.index(node).filter(|_| !self.balanced.is_empty()) else { return };
+        let Some(index) = self.nodes.target_index(node).filter(|_| !self.balanced.is_empty()) else { return };
         let touched = ctx.store.endpoints_touched(from, to).map(|pod| ctx.store.pods().app(pod));
         let mut apps: Vec<AppId> =
-            touched.filter(|app| self.apps[*app].is_some() && targets_nodes(&ctx.spec.apps[*app])).collect();
+            touched.filter(|app| self.apps[*app].is_some() && has_node_targets(&ctx.spec.apps[*app])).collect();
         apps.extend(self.nodes.take_removals(node));
         apps.sort_unstable();
         apps.dedup();
@@ -310,8 +310,8 @@ impl Balancers {
 
     /// Records that one of the workload's Pod objects was removed. Each node's health check reflects that from the node's
     /// next kube-proxy sync on.
-    pub(crate) fn pod_removed(&mut self, app: AppId, ctx: &Ctx<'_>) {
-        if targets_nodes(&ctx.spec.apps[app]) {
+    pub(crate) fn on_pod_removed(&mut self, app: AppId, ctx: &Ctx<'_>) {
+        if has_node_targets(&ctx.spec.apps[app]) {
             self.nodes.record_removal(app);
         }
     }
@@ -326,12 +326,13 @@ impl Balancers {
     /// Schedules a transition if the result of the target's health check has changed.
     fn check_health(&mut self, app: AppId, index: u32, ctx: &mut Ctx<'_>) {
         let Some(spec) = &ctx.spec.apps[app].balancer else { return };
-        let has_changed =
-            |backend: &Backend| backend.is_wanted && backend.passes != passes(backend.target, app, spec, ctx);
+        let has_changed = |backend: &Backend| {
+            backend.is_wanted && backend.passes != passes_health_check(backend.target, app, spec, ctx)
+        };
         if !self.backend(app, index).is_some_and(has_changed) {
             return;
         }
-        let Some(group) = self.group_mut(app) else { return };
+        let Some(group) = self.target_group_mut(app) else { return };
         let backend = &mut group.backends[index as usize];
         let passes = !backend.passes;
         (backend.passes, backend.next_in_service) = (passes, passes);
@@ -341,7 +342,7 @@ impl Balancers {
         }
         let threshold = if passes { spec.healthy } else { spec.unhealthy };
         let mut at = ctx.now.next_tick(backend.phase, spec.interval) + spec.interval * u64::from(threshold.max(1) - 1);
-        if !passes && is_silent(backend.target, ctx) {
+        if !passes && health_check_times_out(backend.target, ctx) {
             at += spec.timeout;
         }
         at += spec.propagation.sample(&mut ctx.draw(Purpose::Balancer, backend.name, u64::from(backend.generation)));
@@ -372,7 +373,7 @@ impl Balancer {
     }
 }
 
-fn targets_nodes(app: &AppSpec) -> bool {
+fn has_node_targets(app: &AppSpec) -> bool {
     app.balancer.as_ref().is_some_and(|spec| !spec.to_pods)
 }
 
@@ -382,12 +383,12 @@ fn new_backend(change: &TargetChange, app: AppId, spec: &ServiceBalancerSpec, ct
 }
 
 /// Starts the registration or deregistration of a target.
-fn set_wanted(group: &mut TargetGroup, app: AppId, index: u32, is_wanted: bool, ctx: &mut Ctx<'_>) {
+fn set_target_wanted(group: &mut TargetGroup, app: AppId, index: u32, is_wanted: bool, ctx: &mut Ctx<'_>) {
     let Some(spec) = &ctx.spec.apps[app].balancer else { return };
     group.set_registered(index, false);
     let backend = &mut group.backends[index as usize];
     backend.is_wanted = is_wanted;
-    backend.passes = passes(backend.target, app, spec, ctx);
+    backend.passes = passes_health_check(backend.target, app, spec, ctx);
     backend.next_in_service = is_wanted && backend.passes;
     backend.generation += 1;
     let delay = if is_wanted { &spec.registration } else { &spec.deregistration };
@@ -397,7 +398,7 @@ fn set_wanted(group: &mut TargetGroup, app: AppId, index: u32, is_wanted: bool, 
     }
     ctx.after(delay, Event::Balancer(BalancerEvent::Settles { app, target: index, generation: backend.generation }));
     if is_wanted && spec.readiness_gate {
-        ctx.after(HEALTH_POLL, Event::Balancer(BalancerEvent::AsksHealth { app, target: index }));
+        ctx.after(HEALTH_POLL_INTERVAL, Event::Balancer(BalancerEvent::AsksHealth { app, target: index }));
     }
     if group.is_failing_open() {
         ctx.notify(Notice::TargetsChanged(app));
@@ -406,7 +407,7 @@ fn set_wanted(group: &mut TargetGroup, app: AppId, index: u32, is_wanted: bool, 
 
 /// Whether a health check of this target passes. A node passes if its node port answers and, under the Local policy, it
 /// has a local endpoint. Every target passes if health checks are disabled.
-fn passes(target: Target, app: AppId, spec: &ServiceBalancerSpec, ctx: &Ctx<'_>) -> bool {
+fn passes_health_check(target: Target, app: AppId, spec: &ServiceBalancerSpec, ctx: &Ctx<'_>) -> bool {
     match target {
         Target::Pod(_) | Target::Node(_) if spec.unhealthy == 0 => true,
         Target::Pod(pod) => {
@@ -425,7 +426,7 @@ fn passes(target: Target, app: AppId, spec: &ServiceBalancerSpec, ctx: &Ctx<'_>)
 }
 
 /// Whether a health check of this target times out, rather than failing immediately.
-fn is_silent(target: Target, ctx: &Ctx<'_>) -> bool {
+fn health_check_times_out(target: Target, ctx: &Ctx<'_>) -> bool {
     match target {
         Target::Node(node) => !ctx.net.reaches(node),
         Target::Pod(pod) => ctx.serving.of(pod) == Serving::Silent,

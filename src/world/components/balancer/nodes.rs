@@ -20,7 +20,7 @@ pub(super) struct TargetChange {
 }
 
 #[derive(Clone, Debug, Default)]
-struct Node {
+struct NodeTarget {
     name: Name,
     pool: Option<PoolId>,
     /// The node's index in every target group, once it has been wanted.
@@ -28,14 +28,14 @@ struct Node {
     is_wanted: bool,
     /// Whether an operator has deregistered the node. No sync registers it again.
     is_deregistered: bool,
-    /// How many entries of `Nodes::removals` the node's health checks already reflect.
+    /// How many entries of `NodeTargets::removals` the node's health checks already reflect.
     removals_seen: usize,
 }
 
 /// The service controller's view of the nodes.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Nodes {
-    nodes: IdVec<NodeId, Node>,
+pub(super) struct NodeTargets {
+    nodes: IdVec<NodeId, NodeTarget>,
     /// The number of nodes that have an index.
     indexed: u32,
     /// The store revision of the last sync. With `None`, the next sync evaluates every node.
@@ -44,14 +44,15 @@ pub(super) struct Nodes {
     removals: Vec<AppId>,
 }
 
-impl Nodes {
+impl NodeTargets {
     pub(super) fn add(&mut self, node: NodeId, name: Name, pool: Option<PoolId>) {
         let removals_seen = self.removals.len();
-        *self.nodes.entry(node, Node::default()) = Node { name, pool, removals_seen, ..Node::default() };
+        *self.nodes.entry(node, NodeTarget::default()) =
+            NodeTarget { name, pool, removals_seen, ..NodeTarget::default() };
     }
 
     /// The node's index in every target group, if it has ever been a target.
-    pub(super) fn index(&self, node: NodeId) -> Option<u32> {
+    pub(super) fn target_index(&self, node: NodeId) -> Option<u32> {
         self.nodes.get(node)?.index
     }
 
@@ -90,7 +91,7 @@ impl Nodes {
 
     /// Excludes the node for good. Returns its index, if it has ever been a target.
     pub(super) fn deregister(&mut self, node: NodeId) -> Option<u32> {
-        let node = self.nodes.entry(node, Node::default());
+        let node = self.nodes.entry(node, NodeTarget::default());
         (node.is_deregistered, node.is_wanted) = (true, false);
         node.index
     }

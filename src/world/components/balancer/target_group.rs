@@ -152,7 +152,7 @@ mod tests {
                 group.set_in_service(index, is_in_service);
                 if publishes {
                     let splice = group.publish(&mut targets);
-                    copy.splice(splice.removed.clone(), splice.added_of(&targets).iter().copied());
+                    copy.splice(splice.removed.clone(), splice.added_targets(&targets).iter().copied());
                     prop_assert_eq!(&targets, &group.active());
                     prop_assert_eq!(&copy, &targets);
                 }

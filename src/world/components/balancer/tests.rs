@@ -4,24 +4,24 @@ use super::*;
 use crate::engine::Dist;
 use crate::world::ids::SetId;
 use crate::world::store::NodeObject;
-use crate::world::testkit::{FakeCluster, ms, small_spec};
+use crate::world::testkit::{FakeCluster, fixed_ms, small_spec};
 
 const APP: AppId = AppId(0);
 const VERSION: Version = Version::new(1, 33, 4);
 
 /// The load balancer of `web`, without the rest of the cluster.
-struct Scene {
+struct Harness {
     fake: FakeCluster,
     balancers: Balancers,
 }
 
-impl Scene {
+impl Harness {
     /// Creates `nodes` nodes, with a ready pod on the first.
-    fn new(policy: ExternalPolicy, nodes: u32) -> Scene {
-        Scene::with_fail_open(policy, nodes, false)
+    fn new(policy: ExternalPolicy, nodes: u32) -> Harness {
+        Harness::with_fail_open(policy, nodes, false)
     }
     /// Like `new`, with a choice of whether the load balancer fails open.
-    fn with_fail_open(policy: ExternalPolicy, nodes: u32, fail_open: bool) -> Scene {
+    fn with_fail_open(policy: ExternalPolicy, nodes: u32, fail_open: bool) -> Harness {
         let mut spec = small_spec();
         spec.apps[APP].balancer = Some(ServiceBalancerSpec {
             policy,
@@ -29,8 +29,8 @@ impl Scene {
             timeout: Span::secs(5),
             unhealthy: 2,
             healthy: 2,
-            propagation: ms(0),
-            deregistration: ms(0),
+            propagation: fixed_ms(0),
+            deregistration: fixed_ms(0),
             registration: Dist::Fixed(Span::secs(60)),
             to_pods: false,
             next_tries: 0,
@@ -43,7 +43,7 @@ impl Scene {
         });
         let mut fake = FakeCluster::new(spec, 1);
         let balancers = Balancers::new(&fake.ctx());
-        let mut scene = Scene { fake, balancers };
+        let mut scene = Harness { fake, balancers };
         let all: Vec<NodeId> = (0..nodes).map(|_| scene.add_node()).collect();
         scene.add_pod(all[0]);
         all.iter().for_each(|node| scene.fake.rules.set(*node, scene.fake.store.revision()));
@@ -69,13 +69,13 @@ impl Scene {
         self.apply(&Change::Endpoints { app: APP, pods: vec![(pod, Endpoint::Ready)] });
     }
     /// Brings the node's kube-proxy rules up to date.
-    fn program(&mut self, node: NodeId) {
+    fn sync_proxy_rules(&mut self, node: NodeId) {
         let (from, to) = (self.fake.rules.revision(node), self.fake.store.revision());
         self.fake.rules.set(node, to);
-        self.balancers.rules_changed(node, from, to, &mut self.fake.ctx());
+        self.balancers.on_proxy_rules_changed(node, from, to, &mut self.fake.ctx());
     }
     /// Handles events until the node receives connections, and returns that time in seconds.
-    fn active_from(&mut self, node: NodeId) -> Option<f64> {
+    fn run_until_active(&mut self, node: NodeId) -> Option<f64> {
         while let Some(popped) = self.fake.out.queue.pop() {
             self.fake.now = popped.at;
             let Event::Balancer(event) = popped.event else { panic!("only load balancers are in this scene") };
@@ -91,17 +91,17 @@ impl Scene {
 // kubernetes pkg/proxy/healthcheck/service_health.go: 503 without a local endpoint.
 #[test]
 fn nodes_without_a_pod_start_out_of_service_under_the_local_policy() {
-    let nodes = |policy| Scene::new(policy, 3).balancers.used(APP);
+    let nodes = |policy| Harness::new(policy, 3).balancers.used(APP);
     assert_eq!(nodes(ExternalPolicy::Local), [Target::Node(NodeId(0))]);
     assert_eq!(nodes(ExternalPolicy::Cluster).len(), 3);
 }
 
 #[test]
 fn a_node_enters_service_after_its_health_checks_once_it_has_a_ready_pod() {
-    let mut scene = Scene::new(ExternalPolicy::Local, 2);
+    let mut scene = Harness::new(ExternalPolicy::Local, 2);
     scene.add_pod(NodeId(1));
-    scene.program(NodeId(1));
-    let at = scene.active_from(NodeId(1)).expect("the node enters service");
+    scene.sync_proxy_rules(NodeId(1));
+    let at = scene.run_until_active(NodeId(1)).expect("the node enters service");
     assert!((10.0..=20.0).contains(&at), "two checks, 10 s apart: {at}");
 }
 
@@ -109,31 +109,31 @@ fn a_node_enters_service_after_its_health_checks_once_it_has_a_ready_pod() {
 #[test]
 fn without_a_healthy_target_only_a_fail_open_load_balancer_uses_all_targets() {
     for (fail_open, left) in [(true, 2), (false, 0)] {
-        let mut scene = Scene::with_fail_open(ExternalPolicy::Local, 2, fail_open);
+        let mut scene = Harness::with_fail_open(ExternalPolicy::Local, 2, fail_open);
         let pod = PodId(0);
         scene.apply(&Change::Endpoints { app: APP, pods: vec![(pod, Endpoint::Absent)] });
-        scene.program(NodeId(0));
-        assert_eq!(scene.active_from(NodeId(9)), None);
+        scene.sync_proxy_rules(NodeId(0));
+        assert_eq!(scene.run_until_active(NodeId(9)), None);
         assert_eq!(scene.balancers.used(APP).len(), left, "fail open: {fail_open}");
     }
 }
 
 #[test]
 fn a_balancer_that_fails_open_uses_an_unhealthy_target_only_once_it_is_registered() {
-    let mut scene = Scene::with_fail_open(ExternalPolicy::Local, 1, true);
+    let mut scene = Harness::with_fail_open(ExternalPolicy::Local, 1, true);
     scene.apply(&Change::Endpoints { app: APP, pods: vec![(PodId(0), Endpoint::Absent)] });
-    scene.program(NodeId(0));
+    scene.sync_proxy_rules(NodeId(0));
     let node = scene.add_node();
     scene.balancers.step(BalancerEvent::SyncsNodes, &mut scene.fake.ctx());
-    assert_eq!(scene.active_from(node), Some(60.0));
+    assert_eq!(scene.run_until_active(node), Some(60.0));
 }
 
 #[test]
 fn checks_that_pass_early_do_not_shorten_a_registration() {
-    let mut scene = Scene::new(ExternalPolicy::Cluster, 1);
+    let mut scene = Harness::new(ExternalPolicy::Cluster, 1);
     let node = scene.add_node();
     scene.balancers.step(BalancerEvent::SyncsNodes, &mut scene.fake.ctx());
     scene.fake.now = Time::ZERO + Span::secs(3);
-    scene.program(node);
-    assert_eq!(scene.active_from(node), Some(60.0));
+    scene.sync_proxy_rules(node);
+    assert_eq!(scene.run_until_active(node), Some(60.0));
 }

@@ -5,7 +5,7 @@
 //! InstanceLimitExceeded) and "Availability Zone distribution" (another zone when one fails); Compute Engine, "Creating
 //! managed instances" (a group retries a failed creation with increasing back-off).
 
-use super::{Cloud, CloudEvent, Trouble, group};
+use super::{Cloud, CloudEvent, Trouble, node_group_spec};
 use crate::world::ids::{NodeId, PoolId, ZoneId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
@@ -14,7 +14,7 @@ use crate::world::messages::reported::RefusedLaunch;
 
 /// A node group's request to launch an instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Order {
+pub(super) enum LaunchRequest {
     /// A replacement for this instance.
     Replace(NodeId),
     /// An additional instance at this position of a node pool, or of the control plane if `None`.
@@ -23,28 +23,28 @@ pub(super) enum Order {
 
 /// Launch state of all node groups: conditions that block launches, and requests waiting for a retry.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Launches {
+pub(super) struct LaunchState {
     troubles: Vec<Trouble>,
     /// Instances that are shutting down. They still count against the quota and zone capacity.
     stopping: Vec<NodeId>,
     /// Failed launch requests with their failure counts. `refused` is a parallel list that actors can read.
-    waiting: Vec<(Order, u32)>,
+    waiting: Vec<(LaunchRequest, u32)>,
     refused: Vec<RefusedLaunch>,
     /// Launch requests that were cancelled before they were fulfilled.
-    forgone: Vec<Order>,
+    forgone: Vec<LaunchRequest>,
 }
 
-impl Launches {
-    pub(super) fn refused(&self) -> &[RefusedLaunch] {
+impl LaunchState {
+    pub(super) fn failed_launches(&self) -> &[RefusedLaunch] {
         &self.refused
     }
-    pub(super) fn stopping(&mut self, node: NodeId) {
+    pub(super) fn mark_stopping(&mut self, node: NodeId) {
         self.stopping.push(node);
     }
-    pub(super) fn gone(&mut self, node: NodeId) {
+    pub(super) fn mark_terminated(&mut self, node: NodeId) {
         self.stopping.retain(|other| *other != node);
     }
-    fn forget(&mut self, order: Order) {
+    fn remove_request(&mut self, order: LaunchRequest) {
         if let Some(at) = self.waiting.iter().position(|(waiting, _)| *waiting == order) {
             self.waiting.remove(at);
             self.refused.remove(at);
@@ -63,7 +63,7 @@ impl Cloud {
             self.launches.troubles.remove(at);
         }
         for pool in ctx.spec.pools.ids() {
-            self.may_rebalance(pool, ctx);
+            self.schedule_rebalance(pool, ctx);
         }
     }
     /// Cancels the request for an additional instance at `slot` of a node pool, or of the control plane if `pool` is
@@ -72,34 +72,34 @@ impl Cloud {
         if let Some(pool) = pool {
             self.grown[pool] -= 1;
         }
-        self.launches.forget(Order::Grow(pool, slot));
-        self.launches.forgone.push(Order::Grow(pool, slot));
+        self.launches.remove_request(LaunchRequest::Grow(pool, slot));
+        self.launches.forgone.push(LaunchRequest::Grow(pool, slot));
     }
 
     /// Attempts a launch and returns its zone. Returns `None` if the request was cancelled, or if it failed and will be
     /// retried after a back-off.
-    pub(super) fn granted(&mut self, order: Order, ctx: &mut Ctx<'_>) -> Option<ZoneId> {
+    pub(super) fn try_launch(&mut self, order: LaunchRequest, ctx: &mut Ctx<'_>) -> Option<ZoneId> {
         let (pool, slot) = match order {
-            Order::Replace(node) => (self.instances[node].pool, self.instances[node].slot),
-            Order::Grow(pool, slot) => (pool, slot),
+            LaunchRequest::Replace(node) => (self.instances[node].pool, self.instances[node].slot),
+            LaunchRequest::Grow(pool, slot) => (pool, slot),
         };
         let zone = match order {
-            Order::Replace(node) => self.instances[node].zone,
-            Order::Grow(pool, slot) => ctx.store.layout().zone_of_slot(ctx.spec, pool, slot),
+            LaunchRequest::Replace(node) => self.instances[node].zone,
+            LaunchRequest::Grow(pool, slot) => ctx.store.layout().zone_of_slot(ctx.spec, pool, slot),
         };
         if let Some(at) = self.launches.forgone.iter().position(|other| *other == order) {
             self.launches.forgone.remove(at);
             return None;
         }
         let at = self.launches.waiting.iter().position(|(waiting, _)| *waiting == order);
-        match self.place(pool, zone, ctx) {
+        match self.pick_launch_zone(pool, zone, ctx) {
             Ok(zone) => {
-                self.launches.forget(order);
+                self.launches.remove_request(order);
                 Some(zone)
             }
             Err(why) => {
                 let tries = at.map_or(0, |at| self.launches.waiting[at].1);
-                let (first, longest) = group(pool, ctx).retry;
+                let (first, longest) = node_group_spec(pool, ctx).retry;
                 let wait = (first * (1 << tries.min(20))).min(longest);
                 match at {
                     Some(at) => {
@@ -113,9 +113,9 @@ impl Cloud {
                 }
                 ctx.note(Fact::LaunchRefused { pool, slot, why });
                 let event = match order {
-                    Order::Replace(node) => CloudEvent::Launches(node),
-                    Order::Grow(Some(pool), slot) => CloudEvent::Grows { pool, slot },
-                    Order::Grow(None, slot) => CloudEvent::GrowsMasters { slot },
+                    LaunchRequest::Replace(node) => CloudEvent::Launches(node),
+                    LaunchRequest::Grow(Some(pool), slot) => CloudEvent::Grows { pool, slot },
+                    LaunchRequest::Grow(None, slot) => CloudEvent::GrowsMasters { slot },
                 };
                 ctx.after(wait, Event::Cloud(event));
                 None
@@ -124,7 +124,12 @@ impl Cloud {
     }
 
     /// Picks a zone with capacity for a new instance of `pool`, preferring `zone`, or returns why the launch fails.
-    pub(super) fn place(&self, pool: Option<PoolId>, zone: ZoneId, ctx: &Ctx<'_>) -> Result<ZoneId, Refusal> {
+    pub(super) fn pick_launch_zone(
+        &self,
+        pool: Option<PoolId>,
+        zone: ZoneId,
+        ctx: &Ctx<'_>,
+    ) -> Result<ZoneId, Refusal> {
         let launches = &self.launches;
         let machines = || self.instances.iter().filter(|machine| machine.running).count() + launches.stopping.len();
         let spent = ctx.spec.quota.is_some_and(|quota| machines() >= quota as usize);
@@ -134,9 +139,9 @@ impl Cloud {
         if launches.troubles.contains(&Trouble::Group(pool)) {
             return Err(Refusal::Failed);
         }
-        let asked = group(pool, ctx);
+        let asked = node_group_spec(pool, ctx);
         let has_room = |zone: ZoneId| {
-            let full = asked.zone_capacity.is_some_and(|most| self.standing(pool, zone) >= most);
+            let full = asked.zone_capacity.is_some_and(|most| self.instances_in_zone(pool, zone) >= most);
             !full && !launches.troubles.contains(&Trouble::Zone(zone))
         };
         if has_room(zone) {
@@ -145,13 +150,13 @@ impl Cloud {
         let others = ctx
             .store
             .layout()
-            .zones(ctx.spec, pool)
+            .launch_zones(ctx.spec, pool)
             .filter(|other| asked.zone_fallback && *other != zone && has_room(*other));
-        others.min_by_key(|other| (self.standing(pool, *other), *other)).ok_or(Refusal::Zone)
+        others.min_by_key(|other| (self.instances_in_zone(pool, *other), *other)).ok_or(Refusal::Zone)
     }
 
     /// The number of a node group's instances in a zone, including those that are shutting down.
-    fn standing(&self, pool: Option<PoolId>, zone: ZoneId) -> u32 {
+    fn instances_in_zone(&self, pool: Option<PoolId>, zone: ZoneId) -> u32 {
         let here = |node: NodeId| self.instances[node].pool == pool && self.instances[node].zone == zone;
         let running = self.instances.entries().filter(|(node, machine)| machine.running && here(*node)).count();
         (running + self.launches.stopping.iter().filter(|node| here(**node)).count()) as u32

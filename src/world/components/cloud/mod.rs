@@ -1,11 +1,11 @@
 //! The cloud provider: node groups and the lifecycle of their instances (launch, boot, restart, detach, termination and
 //! power loss).
 
-mod extra;
+mod extra_capacity;
 mod faults;
+mod instance_health;
 mod launches;
 mod rebalance;
-mod upkeep;
 
 use crate::base::{Id, IdVec, Name, Version};
 use crate::world::ids::{MasterId, NodeId, PoolId, ZoneId};
@@ -15,12 +15,12 @@ use crate::world::messages::fact::Fact;
 use crate::world::messages::reported::{Instance, RefusedLaunch};
 use crate::world::purpose::Purpose;
 use crate::world::spec::{MachineSpec, NodeGroupSpec};
-use crate::world::tables::census::Census;
-use extra::Extra;
+use crate::world::tables::instance_index::InstanceIndex;
+use extra_capacity::ExtraCapacity;
 pub use faults::{CloudDisturbance, Flaw, Trouble};
-use launches::{Launches, Order};
+use instance_health::InstanceHealth;
+use launches::{LaunchRequest, LaunchState};
 use rebalance::Rebalancing;
-use upkeep::Upkeep;
 
 /// An instance lifecycle change that other components must react to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -101,7 +101,7 @@ pub enum CloudEvent {
 #[derive(Clone, Debug, Default)]
 pub struct Cloud {
     instances: IdVec<NodeId, Instance>,
-    census: Census,
+    census: InstanceIndex,
     names: IdVec<NodeId, Name>,
     /// Counts detachments and terminations of instances.
     left: u64,
@@ -112,9 +112,9 @@ pub struct Cloud {
     templates: IdVec<PoolId, Version>,
     /// Each node pool's desired size minus its initial size.
     grown: IdVec<PoolId, i32>,
-    extra: Extra,
-    launches: Launches,
-    upkeep: Upkeep,
+    extra: ExtraCapacity,
+    launches: LaunchState,
+    upkeep: InstanceHealth,
     /// Instances in graceful node shutdown. The option is `None` for a termination and `Some(wipe the disk)` for a
     /// reboot.
     stopping: Vec<(NodeId, Option<bool>)>,
@@ -134,13 +134,13 @@ impl Cloud {
     }
 
     /// An index of the instances by node group and position.
-    pub(crate) fn census(&self) -> &Census {
+    pub(crate) fn instance_index(&self) -> &InstanceIndex {
         &self.census
     }
 
     /// Every instance, of any node group, that ever had position `slot`.
-    fn in_slot(&self, slot: u32) -> impl Iterator<Item = &Instance> {
-        self.census.in_slot(slot).map(|node| &self.instances[node])
+    fn instances_in_slot(&self, slot: u32) -> impl Iterator<Item = &Instance> {
+        self.census.instances_in_slot(slot).map(|node| &self.instances[node])
     }
 
     /// A counter that changes whenever a node group gains or loses an instance.
@@ -184,7 +184,7 @@ impl Cloud {
     pub fn successor(&self, node: NodeId) -> (Instance, u32) {
         let old = &self.instances[node];
         let same_place = |other: &&Instance| other.pool == old.pool && other.master == old.master;
-        let incarnation = self.in_slot(old.slot).filter(same_place).count() as u32;
+        let incarnation = self.instances_in_slot(old.slot).filter(same_place).count() as u32;
         let version = old.pool.map_or(self.masters_template, |pool| self.templates[pool]);
         // Only a replacement's label ends in an incarnation. A real node name may contain dots too.
         let first = old.label.rsplit_once('.').filter(|_| incarnation > 1).map_or(&*old.label, |(first, _)| first);
@@ -195,7 +195,7 @@ impl Cloud {
     /// Describes an additional instance at `slot` of a node pool, from the pool's current template. Also returns how
     /// many instances have held that position before.
     pub fn grown(&self, pool: PoolId, slot: u32, group: &str) -> (Instance, u32) {
-        let incarnation = self.in_slot(slot).filter(|other| other.pool == Some(pool)).count() as u32;
+        let incarnation = self.instances_in_slot(slot).filter(|other| other.pool == Some(pool)).count() as u32;
         let first = format!("{group}-{}", slot + 1);
         let label = if incarnation == 0 { first } else { format!("{first}.{incarnation}") };
         let version = self.templates[pool];
@@ -208,7 +208,7 @@ impl Cloud {
 
     /// Failed launches that have not succeeded since.
     pub fn refused(&self) -> &[RefusedLaunch] {
-        self.launches.refused()
+        self.launches.failed_launches()
     }
 
     /// Describes an additional control-plane instance at `slot`, from the current template. Also returns how many
@@ -225,19 +225,19 @@ impl Cloud {
     pub fn step(&mut self, event: CloudEvent, ctx: &mut Ctx<'_>) {
         match event {
             CloudEvent::GoesOff(node) => {
-                self.launches.gone(node);
-                self.upkeep.gone(node);
+                self.launches.mark_terminated(node);
+                self.upkeep.forget_instance(node);
                 ctx.note(Fact::MachineOff { node });
                 ctx.notify(Notice::Cloud(CloudNotice::MachineOff(node)));
                 if !self.instances[node].detached {
-                    let wait = machine(self.instances[node].pool, ctx).launch;
+                    let wait = instance_spec(self.instances[node].pool, ctx).launch;
                     let wait = wait.sample(&mut ctx.draw(Purpose::Launch, self.names[node], 0));
                     ctx.after(wait, Event::Cloud(CloudEvent::Launches(node)));
                 }
-                self.surge_ends(node, ctx);
+                self.stop_counting_surge(node, ctx);
             }
             CloudEvent::Launches(node) => {
-                let Some(zone) = self.granted(Order::Replace(node), ctx) else { return };
+                let Some(zone) = self.try_launch(LaunchRequest::Replace(node), ctx) else { return };
                 if self.instances[node].detached && self.instances[node].running {
                     self.surged(node, ctx);
                 }
@@ -245,18 +245,18 @@ impl Cloud {
             }
             CloudEvent::Boots { node, boot } => {
                 if self.instances[node].running && self.boots[node] == boot {
-                    self.upkeep.is_up(node, true);
+                    self.upkeep.set_up(node, true);
                     ctx.note(Fact::MachineUp { node });
                     ctx.notify(Notice::Cloud(CloudNotice::MachineUp(node)));
                 }
             }
             CloudEvent::Grows { pool, slot } => {
-                if let Some(zone) = self.granted(Order::Grow(Some(pool), slot), ctx) {
+                if let Some(zone) = self.try_launch(LaunchRequest::Grow(Some(pool), slot), ctx) {
                     ctx.notify(Notice::Cloud(CloudNotice::Grows(pool, slot, zone)));
                 }
             }
             CloudEvent::GrowsMasters { slot } => {
-                if let Some(zone) = self.granted(Order::Grow(None, slot), ctx) {
+                if let Some(zone) = self.try_launch(LaunchRequest::Grow(None, slot), ctx) {
                     ctx.notify(Notice::Cloud(CloudNotice::GrowsMasters(slot, zone)));
                 }
             }
@@ -267,34 +267,34 @@ impl Cloud {
                 }
             }
             CloudEvent::PodsLate(node) => self.stops(node, ctx),
-            CloudEvent::Rebalances(pool) => self.rebalances(pool, ctx),
-            CloudEvent::EvensOut(pool) => self.evens_out(pool, ctx),
-            CloudEvent::Checks(node) => self.check(node, ctx),
-            CloudEvent::Flaps { node, spell } => self.upkeep.flap(node, spell, ctx),
+            CloudEvent::Rebalances(pool) => self.launch_in_smallest_zone(pool, ctx),
+            CloudEvent::EvensOut(pool) => self.remove_from_largest_zone(pool, ctx),
+            CloudEvent::Checks(node) => self.run_health_check(node, ctx),
+            CloudEvent::Flaps { node, spell } => self.upkeep.toggle_link(node, spell, ctx),
         }
     }
 
     /// Starts booting a newly launched instance. A control-plane instance also waits for its etcd volume.
     pub fn launched(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         ctx.note(Fact::MachineLaunched { node });
-        self.extra.resize(self.instances[node].pool, 1, ctx);
-        self.flawed_from_birth(node);
+        self.extra.record_resize(self.instances[node].pool, 1, ctx);
+        self.apply_image_defect(node);
         self.boots(node, ctx);
-        self.check_later(node, ctx);
+        self.schedule_health_check(node, ctx);
         if let Some(pool) = self.instances[node].pool {
-            self.may_rebalance(pool, ctx);
+            self.schedule_rebalance(pool, ctx);
         }
     }
 
     /// Powers an instance on and schedules the end of its boot.
     pub fn boots(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        let spec = machine(self.instances[node].pool, ctx);
+        let spec = instance_spec(self.instances[node].pool, ctx);
         let mut wait = spec.boot.sample(&mut ctx.draw(Purpose::Boot, self.names[node], 0));
         if self.instances[node].master.is_some() {
             wait = wait.max(spec.volume_attach.sample(&mut ctx.draw(Purpose::VolumeAttach, self.names[node], 0)));
         }
         self.boots[node] += 1;
-        if self.upkeep.begins_boot(node) {
+        if self.upkeep.begin_boot(node) {
             ctx.after(wait, Event::Cloud(CloudEvent::Boots { node, boot: self.boots[node] }));
         }
     }
@@ -340,14 +340,14 @@ impl Cloud {
         }
         self.boots[node] += 1;
         ctx.note(Fact::MachineStopping { node });
-        self.shuts_down(node, Some(wiped), ctx);
+        self.begin_graceful_shutdown(node, Some(wiped), ctx);
     }
 
     /// Begins graceful node shutdown: the kubelet's inhibitor lock delays the shutdown until its pods have stopped or
     /// `shutdown_grace` expires. Source: `pkg/kubelet/nodeshutdown/nodeshutdown_manager_linux.go`.
-    fn shuts_down(&mut self, node: NodeId, again: Option<bool>, ctx: &mut Ctx<'_>) {
+    fn begin_graceful_shutdown(&mut self, node: NodeId, again: Option<bool>, ctx: &mut Ctx<'_>) {
         self.stopping.push((node, again));
-        let grace = machine(self.instances[node].pool, ctx).shutdown_grace;
+        let grace = instance_spec(self.instances[node].pool, ctx).shutdown_grace;
         if grace.is_zero() {
             return self.stops(node, ctx);
         }
@@ -360,7 +360,7 @@ impl Cloud {
     pub fn stops(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let Some(place) = self.stopping.iter().position(|(other, _)| *other == node) else { return };
         let (_, again) = self.stopping.swap_remove(place);
-        let (spec, boot) = (machine(self.instances[node].pool, ctx), self.boots[node]);
+        let (spec, boot) = (instance_spec(self.instances[node].pool, ctx), self.boots[node]);
         let ordinal = if again.is_some() { u64::from(boot) } else { 0 };
         let lasts = spec.shutdown.sample(&mut ctx.draw(Purpose::Shutdown, self.names[node], ordinal));
         if spec.closes_sockets {
@@ -376,20 +376,23 @@ impl Cloud {
     /// Boots an instance again after a reboot. Its volumes are still attached.
     pub fn reboots(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let (name, boot) = (self.names[node], self.boots[node]);
-        let wait =
-            machine(self.instances[node].pool, ctx).boot.sample(&mut ctx.draw(Purpose::Boot, name, u64::from(boot)));
-        if self.upkeep.begins_boot(node) {
+        let wait = instance_spec(self.instances[node].pool, ctx).boot.sample(&mut ctx.draw(
+            Purpose::Boot,
+            name,
+            u64::from(boot),
+        ));
+        if self.upkeep.begin_boot(node) {
             ctx.after(wait, Event::Cloud(CloudEvent::Boots { node, boot }));
         }
-        self.check_later(node, ctx);
+        self.schedule_health_check(node, ctx);
     }
 
     /// Records that an instance lost power, which cancels any boot in progress.
     pub fn power_off(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         self.stopping.retain(|(other, again)| *other != node || again.is_none());
         self.boots[node] += 1;
-        self.upkeep.is_up(node, false);
-        self.check_later(node, ctx);
+        self.upkeep.set_up(node, false);
+        self.schedule_health_check(node, ctx);
     }
 
     /// Terminates an instance. Unless it was detached, its node group launches a replacement once it is off.
@@ -398,13 +401,13 @@ impl Cloud {
             return;
         }
         self.instances[node].running = false;
-        self.census.leaves(self.instances[node].pool, node);
+        self.census.remove_from_group(self.instances[node].pool, node);
         self.left += 1;
-        self.launches.stopping(node);
-        self.rebalancing.terminated(node);
-        self.extra.resize(self.instances[node].pool, -1, ctx);
+        self.launches.mark_stopping(node);
+        self.rebalancing.on_terminated(node);
+        self.extra.record_resize(self.instances[node].pool, -1, ctx);
         ctx.note(Fact::MachineStopping { node });
-        self.shuts_down(node, None, ctx);
+        self.begin_graceful_shutdown(node, None, ctx);
     }
 
     /// Detaches an instance from its node group. The group launches a replacement, and the instance keeps running.
@@ -413,16 +416,16 @@ impl Cloud {
             return;
         }
         self.instances[node].detached = true;
-        self.census.leaves(self.instances[node].pool, node);
+        self.census.remove_from_group(self.instances[node].pool, node);
         self.left += 1;
-        let wait = machine(self.instances[node].pool, ctx).launch;
+        let wait = instance_spec(self.instances[node].pool, ctx).launch;
         let wait = wait.sample(&mut ctx.draw(Purpose::Launch, self.names[node], 0));
         ctx.after(wait, Event::Cloud(CloudEvent::Launches(node)));
     }
 }
 
 /// The instance settings of a node pool, or of the control plane if `pool` is `None`.
-fn machine<'a>(pool: Option<PoolId>, ctx: &Ctx<'a>) -> &'a MachineSpec {
+fn instance_spec<'a>(pool: Option<PoolId>, ctx: &Ctx<'a>) -> &'a MachineSpec {
     let spec = ctx.spec;
     match pool {
         Some(pool) => &spec.pools[pool].machine,
@@ -431,7 +434,7 @@ fn machine<'a>(pool: Option<PoolId>, ctx: &Ctx<'a>) -> &'a MachineSpec {
 }
 
 /// The node group settings of a node pool, or of the control plane if `pool` is `None`.
-fn group<'a>(pool: Option<PoolId>, ctx: &Ctx<'a>) -> &'a NodeGroupSpec {
+fn node_group_spec<'a>(pool: Option<PoolId>, ctx: &Ctx<'a>) -> &'a NodeGroupSpec {
     let spec = ctx.spec;
     match pool {
         Some(pool) => &spec.pools[pool].group,

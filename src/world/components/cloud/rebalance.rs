@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Cloud, CloudEvent, CloudNotice, group};
+use super::{Cloud, CloudEvent, CloudNotice, node_group_spec};
 use crate::base::Span;
 use crate::world::ids::{NodeId, PoolId, ZoneId};
 use crate::world::messages::effects::{Ctx, Notice};
@@ -16,10 +16,10 @@ use crate::world::messages::reported::Instance;
 use crate::world::scale_in::leavers;
 
 /// Delay from when a node group can rebalance until it starts. Estimate: groups check at most every few minutes.
-const NOTICED: Span = Span::mins(1);
+const REBALANCE_DELAY: Span = Span::mins(1);
 /// Delay from the rebalancing launch until an instance in the largest zone is removed. Source:
 /// aws/containers-roadmap issue 1453.
-const BEFORE_LEAVING: Span = Span::secs(21);
+const REMOVAL_DELAY: Span = Span::secs(21);
 
 /// The state of zone rebalancing in all node pools.
 #[derive(Clone, Debug, Default)]
@@ -33,20 +33,20 @@ pub(super) struct Rebalancing {
 }
 
 impl Rebalancing {
-    pub(super) fn terminated(&mut self, node: NodeId) {
+    pub(super) fn on_terminated(&mut self, node: NodeId) {
         self.leaving.retain(|other| *other != node);
     }
 }
 
 impl Cloud {
     /// Running instances that zone rebalancing has taken out of their node groups.
-    pub(crate) fn rebalanced(&self) -> &[NodeId] {
+    pub(crate) fn removed_by_rebalancing(&self) -> &[NodeId] {
         &self.rebalancing.leaving
     }
 
     /// Puts the pool's future instances in a second node group. Each group starts out balanced, so the pool is not
     /// rebalanced while it has both.
-    pub(crate) fn separate_group(&mut self, pool: PoolId) {
+    pub(crate) fn start_second_node_group(&mut self, pool: PoolId) {
         self.rebalancing.separated.insert(pool, self.instances.len());
     }
 
@@ -57,17 +57,17 @@ impl Cloud {
 
     /// Schedules zone rebalancing if the pool needs it. Called when the pool's instances or the available capacity
     /// change.
-    pub(super) fn may_rebalance(&mut self, pool: PoolId, ctx: &mut Ctx<'_>) {
-        if !self.rebalancing.scheduled.contains(&pool) && self.short_zone(pool, ctx).is_some() {
+    pub(super) fn schedule_rebalance(&mut self, pool: PoolId, ctx: &mut Ctx<'_>) {
+        if !self.rebalancing.scheduled.contains(&pool) && self.zone_to_rebalance_into(pool, ctx).is_some() {
             self.rebalancing.scheduled.push(pool);
-            ctx.after(NOTICED, Event::Cloud(CloudEvent::Rebalances(pool)));
+            ctx.after(REBALANCE_DELAY, Event::Cloud(CloudEvent::Rebalances(pool)));
         }
     }
 
     /// First rebalancing step: launches an instance in the zone that has the fewest.
-    pub(super) fn rebalances(&mut self, pool: PoolId, ctx: &mut Ctx<'_>) {
+    pub(super) fn launch_in_smallest_zone(&mut self, pool: PoolId, ctx: &mut Ctx<'_>) {
         self.rebalancing.scheduled.retain(|other| *other != pool);
-        let Some(zone) = self.short_zone(pool, ctx) else { return };
+        let Some(zone) = self.zone_to_rebalance_into(pool, ctx) else { return };
         let taken = |slot: &u32| {
             let here = |machine: &&Instance| machine.pool == Some(pool);
             self.instances.iter().filter(here).any(|machine| machine.running && machine.slot == *slot)
@@ -75,26 +75,26 @@ impl Cloud {
         let Some(slot) = (0..).find(|slot| !taken(slot)) else { return };
         self.grown[pool] += 1;
         ctx.notify(Notice::Cloud(CloudNotice::Grows(pool, slot, zone)));
-        ctx.after(BEFORE_LEAVING, Event::Cloud(CloudEvent::EvensOut(pool)));
+        ctx.after(REMOVAL_DELAY, Event::Cloud(CloudEvent::EvensOut(pool)));
     }
 
     /// Second rebalancing step: takes an instance out of the zone that has the most.
-    pub(super) fn evens_out(&mut self, pool: PoolId, ctx: &mut Ctx<'_>) {
+    pub(super) fn remove_from_largest_zone(&mut self, pool: PoolId, ctx: &mut Ctx<'_>) {
         let policy = ctx.spec.pools[pool].group.scale_in;
         for node in leavers(&self.instances, pool, policy, 1) {
             self.grown[pool] -= 1;
             self.instances[node].detached = true;
-            self.census.leaves(Some(pool), node);
+            self.census.remove_from_group(Some(pool), node);
             self.left += 1;
             self.rebalancing.leaving.push(node);
         }
-        self.may_rebalance(pool, ctx);
+        self.schedule_rebalance(pool, ctx);
     }
 
     /// The zone to rebalance into: the one with the fewest instances, provided that the pool is at its desired size,
     /// another zone has at least two more, and a launch there would succeed.
-    fn short_zone(&self, pool: PoolId, ctx: &Ctx<'_>) -> Option<ZoneId> {
-        if !group(Some(pool), ctx).rebalance || self.has_two_groups(pool) {
+    fn zone_to_rebalance_into(&self, pool: PoolId, ctx: &Ctx<'_>) -> Option<ZoneId> {
+        if !node_group_spec(Some(pool), ctx).rebalance || self.has_two_groups(pool) {
             return None;
         }
         let spec = &ctx.spec.pools[pool];
@@ -108,9 +108,9 @@ impl Cloud {
             return None;
         }
         let count = |zone: &ZoneId| own.iter().filter(|other| *other == zone).count();
-        let zones = || ctx.store.layout().zones(ctx.spec, Some(pool));
+        let zones = || ctx.store.layout().launch_zones(ctx.spec, Some(pool));
         let fewest = zones().min_by_key(|zone| (count(zone), *zone))?;
         let most = zones().map(|zone| count(&zone)).max()?;
-        (most >= count(&fewest) + 2 && self.place(Some(pool), fewest, ctx) == Ok(fewest)).then_some(fewest)
+        (most >= count(&fewest) + 2 && self.pick_launch_zone(Some(pool), fewest, ctx) == Ok(fewest)).then_some(fewest)
     }
 }

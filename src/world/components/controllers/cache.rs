@@ -6,7 +6,7 @@ use crate::world::store::{Endpoint, Phase, PodObject};
 
 /// A summary of the pod state that the controllers' counts depend on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Mark {
+pub(super) struct PodSummary {
     /// Whether the Pod object has ever been observed, even if it has since been removed.
     pub(super) known: bool,
     /// Whether the Pod object currently exists.
@@ -20,49 +20,49 @@ pub(super) struct Mark {
     pub(super) endpoint: Endpoint,
 }
 
-impl Mark {
-    const UNKNOWN: Mark =
-        Mark { known: false, exists: false, active: false, healthy: false, endpoint: Endpoint::Absent };
+impl PodSummary {
+    const UNKNOWN: PodSummary =
+        PodSummary { known: false, exists: false, active: false, healthy: false, endpoint: Endpoint::Absent };
 
-    fn of(pod: &PodObject) -> Mark {
-        let ended = has_ended(pod.phase);
-        Mark {
+    fn of(pod: &PodObject) -> PodSummary {
+        let ended = is_terminal_phase(pod.phase);
+        PodSummary {
             known: true,
             exists: !pod.gone,
             active: pod.is_live() && !ended,
             healthy: pod.is_healthy(),
-            endpoint: wanted_endpoint(pod),
+            endpoint: desired_endpoint(pod),
         }
     }
 }
 
-/// A `Mark` packed into one byte, because one is kept for every pod that ever existed.
+/// A `PodSummary` packed into one byte, because one is kept for every pod that ever existed.
 #[derive(Clone, Copy, Debug)]
-struct Packed(u8);
+struct PackedSummary(u8);
 
-impl Packed {
-    fn of(mark: Mark) -> Packed {
+impl PackedSummary {
+    fn pack(mark: PodSummary) -> PackedSummary {
         let bits = [mark.known, mark.exists, mark.active, mark.healthy];
         let endpoint = match mark.endpoint {
             Endpoint::Absent => 0,
             Endpoint::Ready => 1,
             Endpoint::Terminating => 2,
         };
-        Packed(bits.iter().fold(endpoint, |packed, bit| packed << 1 | u8::from(*bit)))
+        PackedSummary(bits.iter().fold(endpoint, |packed, bit| packed << 1 | u8::from(*bit)))
     }
-    fn mark(self) -> Mark {
+    fn unpack(self) -> PodSummary {
         let bit = |place: u8| self.0 >> place & 1 == 1;
         let endpoint = match self.0 >> 4 {
             0 => Endpoint::Absent,
             1 => Endpoint::Ready,
             _ => Endpoint::Terminating,
         };
-        Mark { known: bit(3), exists: bit(2), active: bit(1), healthy: bit(0), endpoint }
+        PodSummary { known: bit(3), exists: bit(2), active: bit(1), healthy: bit(0), endpoint }
     }
 }
 
 /// Whether the pod phase is terminal (Succeeded or Failed).
-pub(super) fn has_ended(phase: Phase) -> bool {
+pub(super) fn is_terminal_phase(phase: Phase) -> bool {
     match phase {
         Phase::Succeeded | Phase::Failed => true,
         Phase::Pending | Phase::Running | Phase::Gated => false,
@@ -71,8 +71,8 @@ pub(super) fn has_ended(phase: Phase) -> bool {
 
 /// Returns the state that the pod should have in its EndpointSlice: absent unless it is Ready, and terminating if it is
 /// Ready but being deleted. Source: `staging/src/k8s.io/endpointslice/utils.go` `podToEndpoint`, KEP-1672.
-pub(super) fn wanted_endpoint(pod: &PodObject) -> Endpoint {
-    if pod.gone || has_ended(pod.phase) || !pod.ready {
+pub(super) fn desired_endpoint(pod: &PodObject) -> Endpoint {
+    if pod.gone || is_terminal_phase(pod.phase) || !pod.ready {
         Endpoint::Absent
     } else if pod.deleting.is_some() {
         Endpoint::Terminating
@@ -83,7 +83,7 @@ pub(super) fn wanted_endpoint(pod: &PodObject) -> Endpoint {
 
 /// Pod counts of one workload.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct AppCount {
+pub(super) struct WorkloadCounts {
     /// Number of existing pods, including terminating ones.
     pub(super) total: u32,
     /// Number of pods that are Ready and not being deleted.
@@ -92,7 +92,7 @@ pub(super) struct AppCount {
 
 /// Pod counts of one ReplicaSet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct SetCount {
+pub(super) struct ReplicaSetCounts {
     /// Number of pods that have not finished and are not being deleted.
     pub(super) active: u32,
     /// Number of active pods that are Ready.
@@ -101,38 +101,42 @@ pub(super) struct SetCount {
 
 /// The last observed state of each pod, and the counts derived from it.
 #[derive(Clone, Debug)]
-pub(super) struct Cache {
-    marks: IdVec<PodId, Packed>,
-    apps: IdVec<AppId, AppCount>,
-    sets: Vec<SetCount>,
+pub(super) struct PodCache {
+    marks: IdVec<PodId, PackedSummary>,
+    apps: IdVec<AppId, WorkloadCounts>,
+    sets: Vec<ReplicaSetCounts>,
 }
 
-impl Cache {
+impl PodCache {
     /// Creates an empty cache for `apps` workloads.
-    pub(super) fn new(apps: usize) -> Cache {
-        Cache { marks: IdVec::new(), apps: (0..apps).map(|_| AppCount::default()).collect(), sets: Vec::new() }
+    pub(super) fn new(apps: usize) -> PodCache {
+        PodCache { marks: IdVec::new(), apps: (0..apps).map(|_| WorkloadCounts::default()).collect(), sets: Vec::new() }
     }
     /// Returns the pod counts of a workload.
-    pub(super) fn app(&self, app: AppId) -> AppCount {
+    pub(super) fn workload_counts(&self, app: AppId) -> WorkloadCounts {
         self.apps[app]
     }
     /// Returns the pod counts of a ReplicaSet.
-    pub(super) fn set(&self, set: SetId) -> SetCount {
+    pub(super) fn replica_set_counts(&self, set: SetId) -> ReplicaSetCounts {
         self.sets.get(set.index()).copied().unwrap_or_default()
     }
     /// Updates the counts with the latest version of a pod, and returns its previous and new summary.
-    pub(super) fn absorb(&mut self, pod: PodId, object: &PodObject) -> (Mark, Mark) {
+    pub(super) fn update_pod(&mut self, pod: PodId, object: &PodObject) -> (PodSummary, PodSummary) {
         if self.sets.len() <= object.set.index() {
-            self.sets.resize(object.set.index() + 1, SetCount::default());
+            self.sets.resize(object.set.index() + 1, ReplicaSetCounts::default());
         }
-        let new = Mark::of(object);
-        let old = std::mem::replace(self.marks.entry(pod, Packed::of(Mark::UNKNOWN)), Packed::of(new)).mark();
+        let new = PodSummary::of(object);
+        let old = std::mem::replace(
+            self.marks.entry(pod, PackedSummary::pack(PodSummary::UNKNOWN)),
+            PackedSummary::pack(new),
+        )
+        .unpack();
         let app = &mut self.apps[object.app];
         app.total = app.total + u32::from(new.exists) - u32::from(old.exists);
         app.healthy = app.healthy + u32::from(new.healthy) - u32::from(old.healthy);
         let set = &mut self.sets[object.set.index()];
         set.active = set.active + u32::from(new.active) - u32::from(old.active);
-        let ready = |mark: Mark| u32::from(mark.active && mark.healthy);
+        let ready = |mark: PodSummary| u32::from(mark.active && mark.healthy);
         set.ready = set.ready + ready(new) - ready(old);
         (old, new)
     }
@@ -143,12 +147,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_mark_in_a_byte_is_the_same_mark() {
+    fn a_pod_summary_survives_packing_into_a_byte() {
         for bits in 0..16_u8 {
             for endpoint in [Endpoint::Absent, Endpoint::Ready, Endpoint::Terminating] {
                 let bit = |place: u8| bits >> place & 1 == 1;
-                let mark = Mark { known: bit(3), exists: bit(2), active: bit(1), healthy: bit(0), endpoint };
-                assert_eq!(Packed::of(mark).mark(), mark);
+                let mark = PodSummary { known: bit(3), exists: bit(2), active: bit(1), healthy: bit(0), endpoint };
+                assert_eq!(PackedSummary::pack(mark).unpack(), mark);
             }
         }
     }

@@ -5,7 +5,7 @@
 //! election.
 
 use super::ControllersEvent;
-use super::desk::{Desk, Errand};
+use super::context::{ControllerContext, NodeWrite};
 use crate::base::{Span, Time};
 use crate::world::ids::NodeId;
 use crate::world::messages::effects::Ctx;
@@ -14,35 +14,35 @@ use crate::world::store::{Change, NodeReady};
 
 /// The state of the cloud node lifecycle controller.
 #[derive(Clone, Debug)]
-pub(super) struct CloudNodes {
+pub(super) struct CloudNodeLifecycle {
     phase: Time,
 }
 
-impl CloudNodes {
+impl CloudNodeLifecycle {
     /// Creates a controller whose checks run at `phase + k * period`.
-    pub(super) fn new(phase: Time) -> CloudNodes {
-        CloudNodes { phase }
+    pub(super) fn new(phase: Time) -> CloudNodeLifecycle {
+        CloudNodeLifecycle { phase }
     }
     /// If the node is not Ready and its instance is gone, schedules the first periodic check at or after `from`.
-    pub(super) fn check(&self, node: NodeId, from: Time, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
-        if is_due(node, desk, ctx) {
+    pub(super) fn schedule_check(&self, node: NodeId, from: Time, desk: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
+        if should_delete_node(node, desk, ctx) {
             let period = ctx.spec.control_plane.controllers.node_monitor_period;
             let check = ControllersEvent::InstanceCheck { master: desk.master, node };
             ctx.at(from.next_tick(self.phase, period), Event::Controllers(check));
         }
     }
     /// Deletes the Node object if the node is not Ready and its instance is gone.
-    pub(super) fn look(&self, node: NodeId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
-        if is_due(node, desk, ctx) {
-            desk.run(Errand::NodeDeletion, node, Change::DeleteNode { node }, ctx);
+    pub(super) fn delete_node_if_gone(&self, node: NodeId, desk: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
+        if should_delete_node(node, desk, ctx) {
+            desk.write_for_node(NodeWrite::NodeDeletion, node, Change::DeleteNode { node }, ctx);
         }
     }
     /// Retries a failed Node deletion at the next periodic check.
-    pub(super) fn failed(&self, node: NodeId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
-        self.check(node, ctx.now + Span::nanos(1), desk, ctx);
+    pub(super) fn on_delete_failed(&self, node: NodeId, desk: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
+        self.schedule_check(node, ctx.now + Span::nanos(1), desk, ctx);
     }
 }
 
-fn is_due(node: NodeId, desk: &Desk<'_>, ctx: &Ctx<'_>) -> bool {
-    desk.machines[node].gone && desk.node(node, ctx).is_some_and(|object| object.ready != NodeReady::True)
+fn should_delete_node(node: NodeId, desk: &ControllerContext<'_>, ctx: &Ctx<'_>) -> bool {
+    desk.machines[node].gone && desk.cached_node(node, ctx).is_some_and(|object| object.ready != NodeReady::True)
 }

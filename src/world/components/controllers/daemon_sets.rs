@@ -11,8 +11,8 @@
 
 use std::collections::BTreeSet;
 
-use super::cache::{Cache, Mark};
-use super::desk::Desk;
+use super::cache::{PodCache, PodSummary};
+use super::context::ControllerContext;
 use super::workqueue::Workqueue;
 use super::{ControllersEvent, Key};
 use crate::base::{Id, IdVec, Time};
@@ -23,11 +23,11 @@ use crate::world::spec::RolloutKind;
 use crate::world::store::{Change, DeploymentObject, PodObject};
 
 /// Maximum number of pods that one sync creates or deletes. Source: `daemon_controller.go` `BurstReplicas`.
-const BURST: usize = 250;
+const BURST_REPLICAS: usize = 250;
 
 /// A DaemonSet's pod counts for one node.
 #[derive(Clone, Copy, Debug, Default)]
-struct Count {
+struct NodePodCounts {
     /// Number of existing pods, including terminating ones.
     exist: u16,
     /// Number of pods that have not finished and are not being deleted.
@@ -36,8 +36,8 @@ struct Count {
 
 /// The controller's state for one DaemonSet.
 #[derive(Clone, Debug, Default)]
-struct Daemon {
-    nodes: Vec<Count>,
+struct DaemonSetState {
+    nodes: Vec<NodePodCounts>,
     /// Nodes to examine in the next sync.
     dirty: BTreeSet<NodeId>,
     /// Nodes with a pod creation that the watch has not confirmed yet.
@@ -46,10 +46,10 @@ struct Daemon {
     deleted: Vec<PodId>,
 }
 
-impl Daemon {
-    fn count(&mut self, node: NodeId) -> &mut Count {
+impl DaemonSetState {
+    fn counts_mut(&mut self, node: NodeId) -> &mut NodePodCounts {
         if self.nodes.len() <= node.index() {
-            self.nodes.resize(node.index() + 1, Count::default());
+            self.nodes.resize(node.index() + 1, NodePodCounts::default());
         }
         &mut self.nodes[node.index()]
     }
@@ -57,29 +57,35 @@ impl Daemon {
 
 /// The state of the DaemonSet controller.
 #[derive(Clone, Debug)]
-pub(super) struct DaemonSets {
-    apps: Vec<(AppId, Daemon)>,
+pub(super) struct DaemonSetController {
+    apps: Vec<(AppId, DaemonSetState)>,
 }
 
-impl DaemonSets {
+impl DaemonSetController {
     /// Creates empty state for each DaemonSet in the scenario.
-    pub(super) fn new(ctx: &Ctx<'_>) -> DaemonSets {
+    pub(super) fn new(ctx: &Ctx<'_>) -> DaemonSetController {
         let apps = ctx.spec.apps.entries().filter(|(_, app)| app.is_daemon());
-        DaemonSets { apps: apps.map(|(app, _)| (app, Daemon::default())).collect() }
+        DaemonSetController { apps: apps.map(|(app, _)| (app, DaemonSetState::default())).collect() }
     }
     /// Whether the scenario has no DaemonSets.
     pub(super) fn is_empty(&self) -> bool {
         self.apps.is_empty()
     }
 
-    fn daemon(&mut self, app: AppId) -> Option<&mut Daemon> {
+    fn state_mut(&mut self, app: AppId) -> Option<&mut DaemonSetState> {
         self.apps.iter_mut().find(|(of, _)| *of == app).map(|(_, daemon)| daemon)
     }
 
     /// Updates the counts and expectations for an observed pod change. Returns whether the pod's DaemonSet needs a
     /// sync.
-    pub(super) fn pod_changed(&mut self, app: AppId, pod: PodId, (old, new): (Mark, Mark), ctx: &Ctx<'_>) -> bool {
-        let Some(daemon) = self.daemon(app) else { return false };
+    pub(super) fn on_pod_changed(
+        &mut self,
+        app: AppId,
+        pod: PodId,
+        (old, new): (PodSummary, PodSummary),
+        ctx: &Ctx<'_>,
+    ) -> bool {
+        let Some(daemon) = self.state_mut(app) else { return false };
         let Some(node) = ctx.store.index_of(pod).map(NodeId) else { return false };
         if !old.known {
             daemon.created.remove(&node);
@@ -87,7 +93,7 @@ impl DaemonSets {
         if !new.active {
             daemon.deleted.retain(|other| *other != pod);
         }
-        let count = daemon.count(node);
+        let count = daemon.counts_mut(node);
         count.exist = count.exist + u16::from(new.exists) - u16::from(old.exists);
         count.active = count.active + u16::from(new.active) - u16::from(old.active);
         let same = (old.exists, old.active, old.healthy) == (new.exists, new.active, new.healthy);
@@ -98,13 +104,19 @@ impl DaemonSets {
     }
 
     /// Handles an observed Node change by queuing every DaemonSet that should have a pod on the node but does not.
-    pub(super) fn node_changed(&mut self, node: NodeId, queue: &mut Workqueue, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
-        if self.apps.is_empty() || desk.node(node, ctx).is_none() {
+    pub(super) fn on_node_changed(
+        &mut self,
+        node: NodeId,
+        queue: &mut Workqueue,
+        desk: &ControllerContext<'_>,
+        ctx: &mut Ctx<'_>,
+    ) {
+        if self.apps.is_empty() || desk.cached_node(node, ctx).is_none() {
             return;
         }
         for (app, daemon) in &mut self.apps {
-            let suits = ctx.store.allows(ctx.spec, *app, node, desk.machines[node].pool);
-            if suits && daemon.count(node).active == 0 {
+            let suits = ctx.store.node_allows(ctx.spec, *app, node, desk.machines[node].pool);
+            if suits && daemon.counts_mut(node).active == 0 {
                 daemon.dirty.insert(node);
                 queue.add(Key::Deployment(*app), desk, ctx);
             }
@@ -115,39 +127,43 @@ impl DaemonSets {
     pub(super) fn reconcile(
         &mut self,
         app: AppId,
-        cache: &Cache,
+        cache: &PodCache,
         queue: &mut Workqueue,
-        desk: &Desk<'_>,
+        desk: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {
         let (store, key) = (ctx.store, Key::Deployment(app));
         let Some(heard) = store.deployments().at(app, desk.cursor) else { return };
         let of_template = |set: &&SetId| store.sets().now(**set).template == heard.template;
         let Some(newest) = heard.sets.iter().find(of_template).copied() else {
-            queue.sent(key);
-            return desk.write(key, Change::CreateSet { app, template: heard.template }, ctx);
+            queue.record_write_sent(key);
+            return desk.write_for_key(key, Change::CreateSet { app, template: heard.template }, ctx);
         };
-        let Some(daemon) = self.daemon(app) else { return };
+        let Some(daemon) = self.state_mut(app) else { return };
         if !daemon.created.is_empty() || !daemon.deleted.is_empty() {
             return;
         }
-        let surge = surge(app, ctx) > 0;
-        let mut deletes = daemon.manage(app, surge, newest, queue, desk, ctx);
-        if daemon.created.is_empty() && deletes.is_empty() && is_rolling(heard, newest, cache) {
-            let round = Round::of(app, newest, desk, ctx);
-            deletes = if surge { round.surges(app, daemon, newest, queue, desk, ctx) } else { round.deletes(app, ctx) };
+        let surge = max_surge(app, ctx) > 0;
+        let mut deletes = daemon.sync_nodes(app, surge, newest, queue, desk, ctx);
+        if daemon.created.is_empty() && deletes.is_empty() && is_rolling_out(heard, newest, cache) {
+            let round = RolloutSnapshot::of(app, newest, desk, ctx);
+            deletes = if surge {
+                round.roll_with_surge(app, daemon, newest, queue, desk, ctx)
+            } else {
+                round.old_pods_to_delete(app, ctx)
+            };
         }
-        deletes.truncate(BURST);
+        deletes.truncate(BURST_REPLICAS);
         for pod in deletes {
             daemon.deleted.push(pod);
-            queue.sent(key);
-            desk.write(key, Change::DeletePod { pod, grace: None }, ctx);
+            queue.record_write_sent(key);
+            desk.write_for_key(key, Change::DeletePod { pod, grace: None }, ctx);
         }
     }
 
     /// Drops the DaemonSet's expectations after a sync with failed writes, so that the next sync recomputes the work.
-    pub(super) fn failed(&mut self, app: AppId) {
-        if let Some(daemon) = self.daemon(app) {
+    pub(super) fn clear_expectations(&mut self, app: AppId) {
+        if let Some(daemon) = self.state_mut(app) {
             daemon.deleted.clear();
             let created = std::mem::take(&mut daemon.created);
             daemon.dirty.extend(created);
@@ -155,24 +171,26 @@ impl DaemonSets {
     }
 }
 
-impl Daemon {
+impl DaemonSetState {
     /// Creates missing pods on the nodes that changed, and returns the surplus pods to delete from them.
-    fn manage(
+    fn sync_nodes(
         &mut self,
         app: AppId,
         surge: bool,
         newest: SetId,
         queue: &mut Workqueue,
-        desk: &Desk<'_>,
+        desk: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) -> Vec<PodId> {
         let mut surplus = Vec::new();
-        let mut left = BURST;
+        let mut left = BURST_REPLICAS;
         while let Some(node) = self.dirty.pop_first() {
-            if desk.node(node, ctx).is_none() || !ctx.store.allows(ctx.spec, app, node, desk.machines[node].pool) {
+            if desk.cached_node(node, ctx).is_none()
+                || !ctx.store.node_allows(ctx.spec, app, node, desk.machines[node].pool)
+            {
                 continue;
             }
-            let count = *self.count(node);
+            let count = *self.counts_mut(node);
             // Without `maxSurge`, the old Pod object must be removed before its replacement is created.
             let missing = if surge { count.active == 0 } else { count.exist == 0 };
             if missing && left == 0 {
@@ -181,31 +199,36 @@ impl Daemon {
             }
             if missing {
                 left -= 1;
-                self.create(app, newest, node, queue, desk, ctx);
+                self.create_pod(app, newest, node, queue, desk, ctx);
             } else if count.active > 1 && !surge {
-                surplus.extend(active_on(app, node, desk, ctx).skip(1));
+                surplus.extend(active_pods_on(app, node, desk, ctx).skip(1));
             }
         }
         surplus
     }
 
-    fn create(
+    fn create_pod(
         &mut self,
         app: AppId,
         set: SetId,
         node: NodeId,
         queue: &mut Workqueue,
-        desk: &Desk<'_>,
+        desk: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {
         self.created.insert(node);
-        queue.sent(Key::Deployment(app));
-        desk.write(Key::Deployment(app), Change::CreatePodAt { set, index: node.0 }, ctx);
+        queue.record_write_sent(Key::Deployment(app));
+        desk.write_for_key(Key::Deployment(app), Change::CreatePodAt { set, index: node.0 }, ctx);
     }
 }
 
 /// Returns the DaemonSet's pods for a node that are not being deleted, oldest first.
-fn active_on<'a>(app: AppId, node: NodeId, desk: &Desk<'a>, ctx: &Ctx<'a>) -> impl Iterator<Item = PodId> + use<'a> {
+fn active_pods_on<'a>(
+    app: AppId,
+    node: NodeId,
+    desk: &ControllerContext<'a>,
+    ctx: &Ctx<'a>,
+) -> impl Iterator<Item = PodId> + use<'a> {
     let (store, cursor) = (ctx.store, desk.cursor);
     let here = move |pod: &PodId| {
         store.index_of(*pod) == Some(node.0) && store.pods().at(*pod, cursor).is_some_and(PodObject::is_live)
@@ -214,33 +237,33 @@ fn active_on<'a>(app: AppId, node: NodeId, desk: &Desk<'a>, ctx: &Ctx<'a>) -> im
 }
 
 /// Resolves `maxSurge` for a single node. The result is only meaningful as zero (no surge) or non-zero.
-fn surge(app: AppId, ctx: &Ctx<'_>) -> u32 {
+fn max_surge(app: AppId, ctx: &Ctx<'_>) -> u32 {
     ctx.spec.apps[app].rollout.max_surge.of_rounding_up(1)
 }
 
-fn is_rolling(heard: &DeploymentObject, newest: SetId, cache: &Cache) -> bool {
-    heard.sets.iter().any(|set| *set != newest && cache.set(*set).active > 0)
+fn is_rolling_out(heard: &DeploymentObject, newest: SetId, cache: &PodCache) -> bool {
+    heard.sets.iter().any(|set| *set != newest && cache.replica_set_counts(*set).active > 0)
 }
 
 /// A node's old and new DaemonSet pods, excluding terminating ones. The flag says whether the pod is available.
 #[derive(Clone, Copy, Debug, Default)]
-struct Pair {
+struct OldAndNewPod {
     old: Option<(PodId, bool)>,
     new: Option<(PodId, bool)>,
 }
 
 /// Snapshot for one step of a DaemonSet rolling update: each eligible node with its old and new pods.
-struct Round {
-    nodes: Vec<(NodeId, Pair)>,
+struct RolloutSnapshot {
+    nodes: Vec<(NodeId, OldAndNewPod)>,
 }
 
-impl Round {
-    fn of(app: AppId, newest: SetId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) -> Round {
+impl RolloutSnapshot {
+    fn of(app: AppId, newest: SetId, desk: &ControllerContext<'_>, ctx: &mut Ctx<'_>) -> RolloutSnapshot {
         let (store, asked) = (ctx.store, &ctx.spec.apps[app]);
-        let mut pairs: IdVec<NodeId, Pair> = desk.machines.ids().map(|_| Pair::default()).collect();
+        let mut pairs: IdVec<NodeId, OldAndNewPod> = desk.machines.ids().map(|_| OldAndNewPod::default()).collect();
         let mut next = Time::NEVER;
         for pod in store.pods_of(app) {
-            let (Some(object), Some(index)) = (desk.pod(*pod, ctx), store.index_of(*pod)) else { continue };
+            let (Some(object), Some(index)) = (desk.cached_pod(*pod, ctx), store.index_of(*pod)) else { continue };
             let at = object.ready_since + asked.rollout.min_ready;
             if object.deleting.is_some() {
                 continue;
@@ -257,23 +280,24 @@ impl Round {
             ctx.at(next, Event::Controllers(recheck));
         }
         let wanted = |node: &NodeId| {
-            desk.node(*node, ctx).is_some() && ctx.store.allows(ctx.spec, app, *node, desk.machines[*node].pool)
+            desk.cached_node(*node, ctx).is_some()
+                && ctx.store.node_allows(ctx.spec, app, *node, desk.machines[*node].pool)
         };
-        Round { nodes: desk.machines.ids().filter(wanted).map(|node| (node, pairs[node])).collect() }
+        RolloutSnapshot { nodes: desk.machines.ids().filter(wanted).map(|node| (node, pairs[node])).collect() }
     }
 
-    fn most(&self, bound: crate::base::IntOrPercent) -> usize {
+    fn resolve_limit(&self, bound: crate::base::IntOrPercent) -> usize {
         bound.of_rounding_up(self.nodes.len() as u32) as usize
     }
 
     /// Rolling update without `maxSurge`: returns all unavailable old pods for deletion, plus as many available ones as
     /// `maxUnavailable` allows.
-    fn deletes(&self, app: AppId, ctx: &Ctx<'_>) -> Vec<PodId> {
+    fn old_pods_to_delete(&self, app: AppId, ctx: &Ctx<'_>) -> Vec<PodId> {
         let rollout = &ctx.spec.apps[app].rollout;
         if rollout.kind == RolloutKind::OnDelete {
             return Vec::new();
         }
-        let most = self.most(rollout.max_unavailable);
+        let most = self.resolve_limit(rollout.max_unavailable);
         let (mut unavailable, mut broken, mut candidates) = (0, Vec::new(), Vec::new());
         for (_, pair) in &self.nodes {
             match (pair.old, pair.new) {
@@ -293,20 +317,20 @@ impl Round {
 
     /// Rolling update with `maxSurge`: creates new pods next to the old ones, and returns the old pods whose
     /// replacement is available for deletion.
-    fn surges(
+    fn roll_with_surge(
         &self,
         app: AppId,
-        daemon: &mut Daemon,
+        daemon: &mut DaemonSetState,
         newest: SetId,
         queue: &mut Workqueue,
-        desk: &Desk<'_>,
+        desk: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) -> Vec<PodId> {
         let rollout = ctx.spec.apps[app].rollout;
         if rollout.kind == RolloutKind::OnDelete {
             return Vec::new();
         }
-        let most = self.most(rollout.max_surge);
+        let most = self.resolve_limit(rollout.max_surge);
         let (mut surging, mut creates, mut candidates, mut deletes) = (0, Vec::new(), Vec::new(), Vec::new());
         for (node, pair) in &self.nodes {
             match (pair.old, pair.new) {
@@ -319,9 +343,9 @@ impl Round {
         }
         candidates.truncate(most.saturating_sub(surging));
         creates.extend(candidates);
-        creates.truncate(BURST);
+        creates.truncate(BURST_REPLICAS);
         for node in creates {
-            daemon.create(app, newest, node, queue, desk, ctx);
+            daemon.create_pod(app, newest, node, queue, desk, ctx);
         }
         deletes
     }

@@ -3,9 +3,9 @@
 //! Source: `pkg/controller/deployment/deployment_controller.go`, `sync.go`, `rolling.go`, `recreate.go`.
 
 use super::Key;
-use super::cache::{Cache, has_ended};
-use super::desk::Desk;
-use super::rolling::{self, Part, Step};
+use super::cache::{PodCache, is_terminal_phase};
+use super::context::ControllerContext;
+use super::rolling::{self, ReplicaCounts, RolloutStep};
 use super::workqueue::Workqueue;
 use crate::base::{Id, Time};
 use crate::world::ids::{AppId, PodId, SetId};
@@ -16,40 +16,40 @@ use crate::world::store::Change;
 
 /// The state of the Deployment controller.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Deployments {
+pub(super) struct DeploymentController {
     /// For each workload, the replica count that its ReplicaSets were last scaled for (annotation `desired-replicas`).
     scaled_for: Vec<Option<u32>>,
 }
 
 /// A Deployment's observed spec and its ReplicaSets, oldest first, each as (id, template, `spec.replicas`).
-struct Sets {
+struct ObservedDeployment {
     replicas: u32,
     template: u32,
     sets: Vec<(SetId, u32, u32)>,
 }
 
-impl Sets {
-    fn heard(app: AppId, desk: &Desk<'_>, ctx: &Ctx<'_>) -> Option<Sets> {
+impl ObservedDeployment {
+    fn from_cache(app: AppId, desk: &ControllerContext<'_>, ctx: &Ctx<'_>) -> Option<ObservedDeployment> {
         let deployment = ctx.store.deployments().at(app, desk.cursor)?;
         let read = |set: &SetId| {
             let object = ctx.store.sets().at(*set, desk.cursor)?;
             Some((*set, object.template, object.replicas))
         };
         let sets = deployment.sets.iter().filter_map(read).collect();
-        Some(Sets { replicas: deployment.replicas, template: deployment.template, sets })
+        Some(ObservedDeployment { replicas: deployment.replicas, template: deployment.template, sets })
     }
 }
 
 /// Whether the Deployment controller manages this workload. False for Jobs, bare pods and workloads managed by a
 /// progressive delivery tool.
-fn rolls_out(app: &AppSpec) -> bool {
+fn manages_workload(app: &AppSpec) -> bool {
     !app.delivered && app.keeper == Keeper::Controller
 }
 
 /// Whether the Deployment's ReplicaSets are not yet at their final sizes. Pod changes matter to the controller only
 /// then.
-pub(super) fn is_rolling(app: AppId, desk: &Desk<'_>, ctx: &Ctx<'_>) -> bool {
-    if !rolls_out(&ctx.spec.apps[app]) {
+pub(super) fn is_rolling_out(app: AppId, desk: &ControllerContext<'_>, ctx: &Ctx<'_>) -> bool {
+    if !manages_workload(&ctx.spec.apps[app]) {
         return false;
     }
     let Some(deployment) = ctx.store.deployments().at(app, desk.cursor) else { return false };
@@ -68,36 +68,38 @@ pub(super) fn is_rolling(app: AppId, desk: &Desk<'_>, ctx: &Ctx<'_>) -> bool {
     !complete
 }
 
-impl Deployments {
+impl DeploymentController {
     /// Runs one sync of a Deployment: creates the new ReplicaSet, or takes the next scaling or rollout step.
     pub(super) fn reconcile(
         &mut self,
         app: AppId,
-        cache: &Cache,
+        cache: &PodCache,
         queue: &mut Workqueue,
-        desk: &Desk<'_>,
+        desk: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {
         let key = Key::Deployment(app);
-        if !rolls_out(&ctx.spec.apps[app]) {
+        if !manages_workload(&ctx.spec.apps[app]) {
             return;
         }
-        let Some(heard) = Sets::heard(app, desk, ctx) else { return };
-        if ctx.spec.apps[app].rollout.kind == RolloutKind::Recreate && recreates(app, &heard, queue, desk, ctx) {
+        let Some(heard) = ObservedDeployment::from_cache(app, desk, ctx) else { return };
+        if ctx.spec.apps[app].rollout.kind == RolloutKind::Recreate
+            && scale_down_for_recreate(app, &heard, queue, desk, ctx)
+        {
             return;
         }
         if !heard.sets.iter().any(|(_, template, _)| *template == heard.template) {
-            queue.sent(key);
-            return desk.write(key, Change::CreateSet { app, template: heard.template }, ctx);
+            queue.record_write_sent(key);
+            return desk.write_for_key(key, Change::CreateSet { app, template: heard.template }, ctx);
         }
-        let fenceposts = rolling::fenceposts(&ctx.spec.apps[app].rollout, heard.replicas);
-        if let Some(targets) = self.rescaled(app, &heard, &ctx.spec.apps[app].rollout) {
-            return scale(key, &heard.sets, &targets, queue, desk, ctx);
+        let fenceposts = rolling::resolve_fenceposts(&ctx.spec.apps[app].rollout, heard.replicas);
+        if let Some(targets) = self.proportional_sizes(app, &heard, &ctx.spec.apps[app].rollout) {
+            return scale_replica_sets(key, &heard.sets, &targets, queue, desk, ctx);
         }
         let mut old = Vec::new();
         let mut new = None;
         for (set, template, spec) in &heard.sets {
-            let part = Part { spec: *spec, available: self.available(app, *set, cache, desk, ctx) };
+            let part = ReplicaCounts { spec: *spec, available: self.available_replicas(app, *set, cache, desk, ctx) };
             if *template == heard.template {
                 new = Some((*set, part));
             } else {
@@ -105,23 +107,28 @@ impl Deployments {
             }
         }
         let Some((new_set, new)) = new else { return };
-        let parts: Vec<Part> = old.iter().map(|(_, part)| *part).collect();
-        match rolling::step(heard.replicas, fenceposts, new, &parts) {
-            Step::New(replicas) => {
-                queue.sent(key);
-                desk.write(key, Change::ScaleSet { set: new_set, replicas }, ctx);
+        let parts: Vec<ReplicaCounts> = old.iter().map(|(_, part)| *part).collect();
+        match rolling::next_rollout_step(heard.replicas, fenceposts, new, &parts) {
+            RolloutStep::New(replicas) => {
+                queue.record_write_sent(key);
+                desk.write_for_key(key, Change::ScaleSet { set: new_set, replicas }, ctx);
             }
-            Step::Old(targets) => {
+            RolloutStep::Old(targets) => {
                 let sets: Vec<_> = old.iter().map(|(set, part)| (*set, 0, part.spec)).collect();
-                scale(key, &sets, &targets, queue, desk, ctx);
+                scale_replica_sets(key, &sets, &targets, queue, desk, ctx);
             }
-            Step::Wait => {}
+            RolloutStep::Wait => {}
         }
     }
 
     /// Returns the proportionally scaled size of each ReplicaSet if `spec.replicas` changed while several are active,
     /// and `None` otherwise.
-    fn rescaled(&mut self, app: AppId, heard: &Sets, rollout: &RolloutSpec) -> Option<Vec<u32>> {
+    fn proportional_sizes(
+        &mut self,
+        app: AppId,
+        heard: &ObservedDeployment,
+        rollout: &RolloutSpec,
+    ) -> Option<Vec<u32>> {
         if self.scaled_for.len() <= app.index() {
             self.scaled_for.resize(app.index() + 1, None);
         }
@@ -132,21 +139,29 @@ impl Deployments {
             return None;
         }
         // The old and new totals each include their own `maxSurge`, as recorded in the `max-replicas` annotation.
-        let most = |replicas| replicas + rolling::fenceposts(rollout, replicas).0;
-        Some(rolling::proportional(&specs, most(was), most(heard.replicas)))
+        let most = |replicas| replicas + rolling::resolve_fenceposts(rollout, replicas).0;
+        Some(rolling::scale_proportionally(&specs, most(was), most(heard.replicas)))
     }
 
     /// Returns the number of the ReplicaSet's pods that have been Ready for at least `minReadySeconds`, and schedules a
     /// recheck for when the next pod qualifies.
-    fn available(&self, app: AppId, set: SetId, cache: &Cache, desk: &Desk<'_>, ctx: &mut Ctx<'_>) -> u32 {
+    fn available_replicas(
+        &self,
+        app: AppId,
+        set: SetId,
+        cache: &PodCache,
+        desk: &ControllerContext<'_>,
+        ctx: &mut Ctx<'_>,
+    ) -> u32 {
         let wait = ctx.spec.apps[app].rollout.min_ready;
         if wait.is_zero() {
-            return cache.set(set).ready;
+            return cache.replica_set_counts(set).ready;
         }
         let mut available = 0;
         let mut next = Time::NEVER;
         for pod in ctx.store.pods_of(app) {
-            let Some(object) = desk.pod(*pod, ctx).filter(|object| object.set == set && object.is_healthy()) else {
+            let Some(object) = desk.cached_pod(*pod, ctx).filter(|object| object.set == set && object.is_healthy())
+            else {
                 continue;
             };
             let at = object.ready_since + wait;
@@ -166,29 +181,36 @@ impl Deployments {
 
 /// First phase of the Recreate strategy: scales old ReplicaSets to 0. Returns true while the rollout must wait for old
 /// pods, including terminating ones. Source: `recreate.go` `rolloutRecreate`, `oldPodsRunning`.
-fn recreates(app: AppId, heard: &Sets, queue: &mut Workqueue, desk: &Desk<'_>, ctx: &mut Ctx<'_>) -> bool {
+fn scale_down_for_recreate(
+    app: AppId,
+    heard: &ObservedDeployment,
+    queue: &mut Workqueue,
+    desk: &ControllerContext<'_>,
+    ctx: &mut Ctx<'_>,
+) -> bool {
     let old: Vec<_> = heard.sets.iter().filter(|(_, template, _)| *template != heard.template).copied().collect();
     if old.iter().any(|(_, _, replicas)| *replicas > 0) {
-        scale(Key::Deployment(app), &old, &vec![0; old.len()], queue, desk, ctx);
+        scale_replica_sets(Key::Deployment(app), &old, &vec![0; old.len()], queue, desk, ctx);
         return true;
     }
     let is_old = |set: SetId| old.iter().any(|(other, ..)| *other == set);
-    let runs = |pod: &PodId| desk.pod(*pod, ctx).is_some_and(|pod| is_old(pod.set) && !has_ended(pod.phase));
+    let runs =
+        |pod: &PodId| desk.cached_pod(*pod, ctx).is_some_and(|pod| is_old(pod.set) && !is_terminal_phase(pod.phase));
     ctx.store.pods_of(app).iter().any(runs)
 }
 
-fn scale(
+fn scale_replica_sets(
     key: Key,
     sets: &[(SetId, u32, u32)],
     targets: &[u32],
     queue: &mut Workqueue,
-    desk: &Desk<'_>,
+    desk: &ControllerContext<'_>,
     ctx: &mut Ctx<'_>,
 ) {
     for ((set, _, spec), target) in sets.iter().zip(targets) {
         if spec != target {
-            queue.sent(key);
-            desk.write(key, Change::ScaleSet { set: *set, replicas: *target }, ctx);
+            queue.record_write_sent(key);
+            desk.write_for_key(key, Change::ScaleSet { set: *set, replicas: *target }, ctx);
         }
     }
 }

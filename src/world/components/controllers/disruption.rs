@@ -5,8 +5,8 @@
 
 use super::ControllersEvent;
 use super::Key;
-use super::cache::Cache;
-use super::desk::Desk;
+use super::cache::PodCache;
+use super::context::ControllerContext;
 use super::workqueue::Workqueue;
 use crate::base::{Id, IntOrPercent, Span, Time};
 use crate::world::ids::BudgetId;
@@ -21,7 +21,7 @@ const DELETION_TIMEOUT: Span = Span::secs(120);
 
 /// The pod and replica counts from which a PodDisruptionBudget's status is computed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Census {
+pub(super) struct PdbCounts {
     /// Number of pods that the PDB selects, including terminating ones.
     pub(super) pods: u32,
     /// Sum of `spec.replicas` of the workloads that have a pod selected by the PDB.
@@ -31,7 +31,7 @@ pub(super) struct Census {
 }
 
 /// Computes a PDB's status as (`expectedPods`, `desiredHealthy`, `disruptionsAllowed`).
-pub(super) fn arithmetic(rule: BudgetRule, census: Census) -> (u32, u32, u32) {
+pub(super) fn compute_pdb_status(rule: BudgetRule, census: PdbCounts) -> (u32, u32, u32) {
     let (expected, desired) = match rule {
         BudgetRule::MaxUnavailable(most) => {
             (census.scale, census.scale.saturating_sub(most.of_rounding_up(census.scale)))
@@ -46,18 +46,18 @@ pub(super) fn arithmetic(rule: BudgetRule, census: Census) -> (u32, u32, u32) {
 }
 
 /// Returns the PDB's status as computed from the cache, and when its earliest `disruptedPods` entry expires.
-pub(super) fn wanted(
+pub(super) fn desired_pdb_status(
     budget: BudgetId,
-    cache: &Cache,
-    desk: &Desk<'_>,
+    cache: &PodCache,
+    desk: &ControllerContext<'_>,
     ctx: &Ctx<'_>,
 ) -> Option<(BudgetObject, Option<Time>)> {
     let asked = ctx.spec.budgets.get(budget.index())?;
     let known = ctx.store.budgets().at(budget, desk.cursor)?;
-    let mut census = census(asked, cache, desk, ctx);
+    let mut census = count_pdb_pods(asked, cache, desk, ctx);
     let mut disrupted: Vec<Disrupted> = Vec::new();
     for entry in &known.disrupted {
-        let Some(pod) = desk.pod(entry.pod, ctx).filter(|pod| pod.deleting.is_none()) else { continue };
+        let Some(pod) = desk.cached_pod(entry.pod, ctx).filter(|pod| pod.deleting.is_none()) else { continue };
         if entry.at + DELETION_TIMEOUT >= ctx.now {
             disrupted.push(*entry);
         }
@@ -66,14 +66,14 @@ pub(super) fn wanted(
         }
     }
     let recheck = disrupted.iter().map(|entry| entry.at + DELETION_TIMEOUT).min();
-    let (expected, desired, allowed) = arithmetic(asked.rule, census);
-    let allowed = if lacks_scale(asked, ctx) { 0 } else { allowed };
+    let (expected, desired, allowed) = compute_pdb_status(asked.rule, census);
+    let allowed = if lacks_scale_subresource(asked, ctx) { 0 } else { allowed };
     Some((BudgetObject { allowed, healthy: census.healthy, desired, expected, disrupted }, recheck))
 }
 
 /// Whether the PDB's rule needs a replica count but it selects a DaemonSet or Job, which has no scale subresource. The
 /// sync then fails (`getExpectedScale`) and no disruptions are allowed (`failSafe`).
-fn lacks_scale(asked: &BudgetSpec, ctx: &Ctx<'_>) -> bool {
+fn lacks_scale_subresource(asked: &BudgetSpec, ctx: &Ctx<'_>) -> bool {
     let by_scale = !matches!(asked.rule, BudgetRule::MinAvailable(IntOrPercent::Int(_)));
     by_scale
         && asked.apps.iter().any(|app| {
@@ -82,10 +82,10 @@ fn lacks_scale(asked: &BudgetSpec, ctx: &Ctx<'_>) -> bool {
         })
 }
 
-fn census(asked: &BudgetSpec, cache: &Cache, desk: &Desk<'_>, ctx: &Ctx<'_>) -> Census {
-    let mut census = Census::default();
+fn count_pdb_pods(asked: &BudgetSpec, cache: &PodCache, desk: &ControllerContext<'_>, ctx: &Ctx<'_>) -> PdbCounts {
+    let mut census = PdbCounts::default();
     for app in &asked.apps {
-        let count = cache.app(*app);
+        let count = cache.workload_counts(*app);
         census.pods += count.total;
         census.healthy += count.healthy;
         // Pods without a controller do not add to the expected scale (`getExpectedScale`, unmanagedPods).
@@ -97,19 +97,31 @@ fn census(asked: &BudgetSpec, cache: &Cache, desk: &Desk<'_>, ctx: &Ctx<'_>) -> 
 }
 
 /// Queues the PodDisruptionBudget if its status is out of date.
-pub(super) fn check(budget: BudgetId, cache: &Cache, queue: &mut Workqueue, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
-    if queue.has(Key::Budget(budget)) {
+pub(super) fn enqueue_if_stale(
+    budget: BudgetId,
+    cache: &PodCache,
+    queue: &mut Workqueue,
+    desk: &ControllerContext<'_>,
+    ctx: &mut Ctx<'_>,
+) {
+    if queue.is_queued_or_dirty(Key::Budget(budget)) {
         return;
     }
-    let Some((status, _)) = wanted(budget, cache, desk, ctx) else { return };
+    let Some((status, _)) = desired_pdb_status(budget, cache, desk, ctx) else { return };
     if ctx.store.budgets().at(budget, desk.cursor) != Some(&status) {
         queue.add(Key::Budget(budget), desk, ctx);
     }
 }
 
 /// Runs one sync of a PodDisruptionBudget, and writes its status if it has changed.
-pub(super) fn reconcile(budget: BudgetId, cache: &Cache, queue: &mut Workqueue, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
-    let Some((status, recheck)) = wanted(budget, cache, desk, ctx) else { return };
+pub(super) fn reconcile(
+    budget: BudgetId,
+    cache: &PodCache,
+    queue: &mut Workqueue,
+    desk: &ControllerContext<'_>,
+    ctx: &mut Ctx<'_>,
+) {
+    let Some((status, recheck)) = desired_pdb_status(budget, cache, desk, ctx) else { return };
     if let Some(at) = recheck {
         let at = at + Span::nanos(1);
         ctx.at(at, Event::Controllers(ControllersEvent::BudgetRecheck { master: desk.master, budget }));
@@ -122,16 +134,16 @@ pub(super) fn reconcile(budget: BudgetId, cache: &Cache, queue: &mut Workqueue, 
     let known = if since <= desk.cursor { since } else { desk.cursor };
     let BudgetObject { allowed, healthy, desired, expected, disrupted } = status;
     let change = Change::BudgetStatus { budget, allowed, healthy, desired, expected, disrupted, known };
-    queue.sent(Key::Budget(budget));
-    desk.write(Key::Budget(budget), change, ctx);
+    queue.record_write_sent(Key::Budget(budget));
+    desk.write_for_key(Key::Budget(budget), change, ctx);
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// Reference implementation of `arithmetic`, written from the PodDisruptionBudget documentation.
-    fn naive(rule: BudgetRule, pods: u32, scale: u32, healthy: u32) -> (u32, u32, u32) {
+    /// Reference implementation of `compute_pdb_status`, written from the PodDisruptionBudget documentation.
+    fn reference_pdb_status(rule: BudgetRule, pods: u32, scale: u32, healthy: u32) -> (u32, u32, u32) {
         let up = |percent: u32| (1..=scale.max(1) * 3).find(|n| n * 100 >= scale * percent).unwrap_or(0);
         let share = |percent: u32| if scale * percent == 0 { 0 } else { up(percent) };
         let (expected, desired) = match rule {
@@ -145,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn a_budgets_status_agrees_with_a_naive_second_version() {
+    fn pdb_status_matches_the_reference_implementation() {
         let mut cases = 0;
         for scale in 0..=9_u32 {
             for terminating in 0..=2 {
@@ -159,9 +171,9 @@ mod tests {
                                 BudgetRule::MinAvailable(IntOrPercent::Percent(p)),
                                 BudgetRule::MaxUnavailable(IntOrPercent::Percent(p)),
                             ] {
-                                let census = Census { pods, scale, healthy };
-                                let want = naive(rule, pods, scale, healthy);
-                                assert_eq!(arithmetic(rule, census), want, "{rule:?} {census:?}");
+                                let census = PdbCounts { pods, scale, healthy };
+                                let want = reference_pdb_status(rule, pods, scale, healthy);
+                                assert_eq!(compute_pdb_status(rule, census), want, "{rule:?} {census:?}");
                                 cases += 1;
                             }
                         }
@@ -173,12 +185,12 @@ mod tests {
     }
 
     #[test]
-    fn the_documented_examples_of_budgets_come_out() {
+    fn pdb_status_matches_the_examples_in_the_kubernetes_docs() {
         // Examples from kubernetes.io, "Specifying a Disruption Budget": with 7 pods, `minAvailable` 50% keeps 4, and
         // `maxUnavailable` 30% allows 3 disruptions.
-        let census = |healthy| Census { pods: 7, scale: 7, healthy };
-        assert_eq!(arithmetic(BudgetRule::MinAvailable(IntOrPercent::Percent(50)), census(7)), (7, 4, 3));
-        assert_eq!(arithmetic(BudgetRule::MaxUnavailable(IntOrPercent::Percent(30)), census(7)), (7, 4, 3));
-        assert_eq!(arithmetic(BudgetRule::MinAvailable(IntOrPercent::Int(7)), census(7)), (7, 7, 0));
+        let census = |healthy| PdbCounts { pods: 7, scale: 7, healthy };
+        assert_eq!(compute_pdb_status(BudgetRule::MinAvailable(IntOrPercent::Percent(50)), census(7)), (7, 4, 3));
+        assert_eq!(compute_pdb_status(BudgetRule::MaxUnavailable(IntOrPercent::Percent(30)), census(7)), (7, 4, 3));
+        assert_eq!(compute_pdb_status(BudgetRule::MinAvailable(IntOrPercent::Int(7)), census(7)), (7, 7, 0));
     }
 }

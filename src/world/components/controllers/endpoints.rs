@@ -5,8 +5,8 @@
 
 use super::Key;
 use super::cache;
-use super::desk::Desk;
-use super::workqueue::{Settled, Workqueue};
+use super::context::ControllerContext;
+use super::workqueue::{SyncOutcome, Workqueue};
 use crate::base::IdVec;
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, PodId};
@@ -15,7 +15,7 @@ use crate::world::store::{Change, Endpoint, PodObject};
 
 /// The pending EndpointSlice changes of one Service.
 #[derive(Clone, Debug, Default)]
-struct Slices {
+struct PendingSliceChanges {
     /// Pods whose endpoint may need to be updated in the next sync.
     changed: Vec<PodId>,
     /// Pods included in the EndpointSlice write that is in flight.
@@ -23,58 +23,73 @@ struct Slices {
 }
 
 /// Returns the state that the pod should have in the EndpointSlice, which is absent if the Service does not select it.
-fn wanted_endpoint(pod: &PodObject, desk: &Desk<'_>, ctx: &Ctx<'_>) -> Endpoint {
+fn desired_endpoint(pod: &PodObject, desk: &ControllerContext<'_>, ctx: &Ctx<'_>) -> Endpoint {
     let selected = ctx.store.routes().at(pod.app, desk.cursor).and_then(|route| route.selected);
-    if selected.is_some_and(|set| set != pod.set) { Endpoint::Absent } else { cache::wanted_endpoint(pod) }
+    if selected.is_some_and(|set| set != pod.set) { Endpoint::Absent } else { cache::desired_endpoint(pod) }
 }
 
 /// The state of the EndpointSlice controller.
 #[derive(Clone, Debug)]
-pub(super) struct Endpoints {
-    apps: IdVec<AppId, Slices>,
+pub(super) struct EndpointSliceController {
+    apps: IdVec<AppId, PendingSliceChanges>,
     /// The endpoint state last written for each pod.
     written: IdVec<PodId, Endpoint>,
 }
 
-impl Endpoints {
+impl EndpointSliceController {
     /// Creates a controller for `apps` workloads that has written no endpoints yet.
-    pub(super) fn new(apps: usize) -> Endpoints {
-        Endpoints { apps: (0..apps).map(|_| Slices::default()).collect(), written: IdVec::new() }
+    pub(super) fn new(apps: usize) -> EndpointSliceController {
+        EndpointSliceController {
+            apps: (0..apps).map(|_| PendingSliceChanges::default()).collect(),
+            written: IdVec::new(),
+        }
     }
 
     /// Records a pod's existing endpoint state, as found in a new leader's initial list.
-    pub(super) fn listed(&mut self, pod: PodId, endpoint: Endpoint) {
-        *self.written(pod) = endpoint;
+    pub(super) fn record_listed_endpoint(&mut self, pod: PodId, endpoint: Endpoint) {
+        *self.last_written_mut(pod) = endpoint;
     }
 
     /// Rechecks all of the workload's pods, because a delivery tool may have changed its Service's selector.
-    pub(super) fn service_changed(&mut self, app: AppId, queue: &mut Workqueue, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
+    pub(super) fn on_service_changed(
+        &mut self,
+        app: AppId,
+        queue: &mut Workqueue,
+        desk: &ControllerContext<'_>,
+        ctx: &mut Ctx<'_>,
+    ) {
         if ctx.spec.apps[app].delivered {
             for pod in ctx.store.pods_of(app).to_vec() {
-                self.pod_changed(pod, queue, desk, ctx);
+                self.on_pod_changed(pod, queue, desk, ctx);
             }
         }
     }
 
     /// Queues the pod's Service if the pod's endpoint may need to be updated.
-    pub(super) fn pod_changed(&mut self, pod: PodId, queue: &mut Workqueue, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
+    pub(super) fn on_pod_changed(
+        &mut self,
+        pod: PodId,
+        queue: &mut Workqueue,
+        desk: &ControllerContext<'_>,
+        ctx: &mut Ctx<'_>,
+    ) {
         let Some(object) = ctx.store.pods().at(pod, desk.cursor) else { return };
-        let (app, endpoint) = (object.app, wanted_endpoint(&object, desk, ctx));
-        self.wanted(app, pod, endpoint, queue, desk, ctx);
+        let (app, endpoint) = (object.app, desired_endpoint(&object, desk, ctx));
+        self.enqueue_if_changed(app, pod, endpoint, queue, desk, ctx);
     }
 
     /// Queues the Service if `endpoint` differs from the state last written for the pod, or a write for the pod is in
     /// flight.
-    fn wanted(
+    fn enqueue_if_changed(
         &mut self,
         app: AppId,
         pod: PodId,
         endpoint: Endpoint,
         queue: &mut Workqueue,
-        desk: &Desk<'_>,
+        desk: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {
-        let stale = *self.written(pod) != endpoint;
+        let stale = *self.last_written_mut(pod) != endpoint;
         let slices = &mut self.apps[app];
         if stale || slices.under_way.contains(&pod) {
             slices.changed.push(pod);
@@ -83,15 +98,21 @@ impl Endpoints {
     }
 
     /// Runs one sync of a Service, sending all changed endpoints in a single write.
-    pub(super) fn reconcile(&mut self, app: AppId, queue: &mut Workqueue, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
+    pub(super) fn reconcile(
+        &mut self,
+        app: AppId,
+        queue: &mut Workqueue,
+        desk: &ControllerContext<'_>,
+        ctx: &mut Ctx<'_>,
+    ) {
         let mut changed = std::mem::take(&mut self.apps[app].changed);
         changed.sort_unstable();
         changed.dedup();
         let mut pods = Vec::new();
         for pod in changed.drain(..) {
             let object = ctx.store.pods().at(pod, desk.cursor);
-            let wanted = object.map_or(Endpoint::Absent, |object| wanted_endpoint(&object, desk, ctx));
-            let written = self.written(pod);
+            let wanted = object.map_or(Endpoint::Absent, |object| desired_endpoint(&object, desk, ctx));
+            let written = self.last_written_mut(pod);
             if *written != wanted {
                 *written = wanted;
                 pods.push((pod, wanted));
@@ -103,8 +124,8 @@ impl Endpoints {
         }
         self.apps[app].under_way.clear();
         self.apps[app].under_way.extend(pods.iter().map(|(pod, _)| *pod));
-        queue.sent(Key::Endpoints(app));
-        desk.write(Key::Endpoints(app), Change::Endpoints { app, pods }, ctx);
+        queue.record_write_sent(Key::Endpoints(app));
+        desk.write_for_key(Key::Endpoints(app), Change::Endpoints { app, pods }, ctx);
     }
 
     /// Handles the response to an EndpointSlice write. After a failure, the write's pods are compared with the observed
@@ -112,24 +133,31 @@ impl Endpoints {
     ///
     /// After a success, changes that arrived in the meantime are synced immediately. That usually happens before the
     /// watch has confirmed the write, which from 1.19 also counts as a failed sync and causes a backoff.
-    pub(super) fn settled(&mut self, app: AppId, settled: &mut Settled, desk: &Desk<'_>, ctx: &Ctx<'_>) {
+    pub(super) fn on_write_finished(
+        &mut self,
+        app: AppId,
+        settled: &mut SyncOutcome,
+        desk: &ControllerContext<'_>,
+        ctx: &Ctx<'_>,
+    ) {
         let mut under_way = std::mem::take(&mut self.apps[app].under_way);
         let heard = |pod: PodId| ctx.store.pods().endpoint_at(pod, desk.cursor);
         if settled.failed {
             for pod in under_way {
-                *self.written(pod) = heard(pod);
+                *self.last_written_mut(pod) = heard(pod);
                 self.apps[app].changed.push(pod);
             }
             return;
         }
         settled.dirty |= !self.apps[app].changed.is_empty();
         let awaits_echo = Behaviour::of(desk.version).slices_wait_for_their_echo;
-        settled.failed = awaits_echo && settled.dirty && under_way.iter().any(|pod| heard(*pod) != *self.written(*pod));
+        settled.failed =
+            awaits_echo && settled.dirty && under_way.iter().any(|pod| heard(*pod) != *self.last_written_mut(*pod));
         under_way.clear();
         self.apps[app].under_way = under_way;
     }
 
-    fn written(&mut self, pod: PodId) -> &mut Endpoint {
+    fn last_written_mut(&mut self, pod: PodId) -> &mut Endpoint {
         self.written.entry(pod, Endpoint::Absent)
     }
 }

@@ -6,23 +6,23 @@
 mod autoscaling;
 mod cache;
 mod cloud_nodes;
+mod context;
 mod daemon_sets;
 mod deployment;
-mod desk;
 mod disruption;
 mod endpoints;
 mod manager;
+mod node_check_list;
 mod node_lifecycle;
 mod pod_gc;
 mod progress;
 mod replica_sets;
-mod roll_call;
 mod rolling;
+mod scale_down;
 mod stateful_sets;
 mod taint_eviction;
 #[cfg(test)]
 mod tests;
-mod victims;
 mod volumes;
 mod workers;
 mod workqueue;
@@ -30,12 +30,12 @@ mod zones;
 
 use crate::base::{Id, IdVec, Name};
 use crate::world::ids::{AppId, BudgetId, ClientId, MasterId, NodeId, PoolId, SetId, VolumeId, ZoneId};
-use crate::world::lease::{Election, LeaseEvent, Turn, unpack};
+use crate::world::lease::{Election, LeadershipChange, LeaseEvent, unpack_token};
 use crate::world::messages::disturbance::Signal;
 use crate::world::messages::effects::{Ctx, Outcome};
 use crate::world::purpose::Purpose;
 use crate::world::store::{Change, Component, Revision};
-use desk::Machine;
+use context::InstanceInfo;
 use manager::ControllerManager;
 
 /// A work queue key: identifies the object to reconcile and the controller responsible for it.
@@ -163,7 +163,7 @@ pub enum ControllersEvent {
 pub struct Controllers {
     election: Election,
     clients: Vec<ClientId>,
-    machines: IdVec<NodeId, Machine>,
+    machines: IdVec<NodeId, InstanceInfo>,
     managers: IdVec<MasterId, Option<Box<ControllerManager>>>,
 }
 
@@ -182,7 +182,7 @@ impl Controllers {
     pub fn add_master(&mut self, client: ClientId) {
         self.clients.push(client);
         self.managers.push(None);
-        self.election.add(client);
+        self.election.add_candidate(client);
     }
 
     /// Adds a machine in failure domain `zone`. Machines must be added in id order. The Node object need not exist yet.
@@ -192,13 +192,13 @@ impl Controllers {
             self.machines.len(),
             "a node was added to the simulated controllers out of index order"
         );
-        self.machines.push(Machine { name, pool, zone: ZoneId(zone), gone: false, holds_volumes: false });
+        self.machines.push(InstanceInfo { name, pool, zone: ZoneId(zone), gone: false, holds_volumes: false });
     }
 
     /// Returns the writes that initialize each PodDisruptionBudget's status from the pods and Deployments in the store.
     /// Apply them before [`Controllers::begin`].
     pub fn first_budgets(&self, ctx: &mut Ctx<'_>) -> Vec<Change> {
-        manager::first_budgets(ctx)
+        manager::initial_pdb_statuses(ctx)
     }
 
     /// Whether the controller manager on this control-plane node is running, as leader or standby.
@@ -209,11 +209,11 @@ impl Controllers {
     /// Sets up the steady state at the start of a run: all controller managers are running, and `leader` leads with
     /// synced caches and empty queues. The Lease must already be held by its incarnation 0.
     pub fn begin(&mut self, leader: MasterId, ctx: &mut Ctx<'_>) {
-        self.election.begin(leader, ctx);
+        self.election.init_with_leader(leader, ctx);
         let manager = ControllerManager::new(leader, self.clients[leader.index()], &self.election, ctx);
         self.managers[leader] = Some(Box::new(manager));
-        if let Some((manager, machines)) = self.acting(leader) {
-            manager.open(machines, ctx);
+        if let Some((manager, machines)) = self.active_manager(leader) {
+            manager.start_synced(machines, ctx);
         }
     }
 
@@ -226,16 +226,16 @@ impl Controllers {
     pub fn step(&mut self, event: ControllersEvent, ctx: &mut Ctx<'_>) {
         let master = match event {
             ControllersEvent::Lease(event) => {
-                let turn = self.election.step(event, ctx);
-                return self.turn(turn, ctx);
+                let turn = self.election.handle_event(event, ctx);
+                return self.apply_leadership_change(turn, ctx);
             }
             ControllersEvent::Answer { master, token, result } => {
-                let (kind, same, index) = unpack(token, self.election.incarnation(master));
+                let (kind, same, index) = unpack_token(token, self.election.incarnation(master));
                 if same && kind == 0 {
-                    let turn = self.election.answer(master, result, ctx);
-                    self.turn(turn, ctx);
-                } else if same && let Some((manager, machines)) = self.acting(master) {
-                    manager.answer(kind, index, result, machines, ctx);
+                    let turn = self.election.on_acquire_response(master, result, ctx);
+                    self.apply_leadership_change(turn, ctx);
+                } else if same && let Some((manager, machines)) = self.active_manager(master) {
+                    manager.on_response(kind, index, result, machines, ctx);
                 }
                 return;
             }
@@ -253,29 +253,29 @@ impl Controllers {
             | ControllersEvent::Autoscale { master, .. }
             | ControllersEvent::InstanceCheck { master, .. } => master,
         };
-        if let Some((manager, machines)) = self.acting(master) {
-            manager.step(event, machines, ctx);
+        if let Some((manager, machines)) = self.active_manager(master) {
+            manager.handle_event(event, machines, ctx);
         }
     }
 
     /// Processes the watch events that a controller manager receives between revisions `from` and `to`. Does nothing
     /// unless it is the leader.
     pub fn heard(&mut self, master: MasterId, from: Revision, to: Revision, ctx: &mut Ctx<'_>) {
-        if let Some((manager, machines)) = self.acting(master) {
-            manager.heard(from, to, machines, ctx);
+        if let Some((manager, machines)) = self.active_manager(master) {
+            manager.on_watch_events(from, to, machines, ctx);
         }
     }
     /// Makes a leading controller manager relist all objects at revision `at`.
     pub fn listed(&mut self, master: MasterId, at: Revision, ctx: &mut Ctx<'_>) {
-        if let Some((manager, machines)) = self.acting(master) {
-            manager.listed(at, machines, ctx);
+        if let Some((manager, machines)) = self.active_manager(master) {
+            manager.relist(at, machines, ctx);
         }
     }
     /// Tells a controller manager whether its API writes currently succeed.
     pub fn served(&mut self, master: MasterId, served: bool, ctx: &mut Ctx<'_>) {
-        self.election.served(master, served, ctx);
-        if served && let Some((manager, machines)) = self.acting(master) {
-            manager.try_fill(machines, ctx);
+        self.election.set_api_access(master, served, ctx);
+        if served && let Some((manager, machines)) = self.active_manager(master) {
+            manager.try_start_controllers(machines, ctx);
         }
     }
     /// Reports that a node started or stopped renewing its Lease (`beating`). A stop schedules the health check that
@@ -285,8 +285,8 @@ impl Controllers {
             return;
         }
         for master in self.managers.ids() {
-            if let Some((manager, machines)) = self.acting(master) {
-                manager.pulse_stopped(node, machines, ctx);
+            if let Some((manager, machines)) = self.active_manager(master) {
+                manager.on_heartbeat_stopped(node, machines, ctx);
             }
         }
     }
@@ -295,8 +295,8 @@ impl Controllers {
     pub fn machine_gone(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         self.machines[node].gone = true;
         for master in self.managers.ids() {
-            if let Some((manager, machines)) = self.acting(master) {
-                manager.machine_gone(node, machines, ctx);
+            if let Some((manager, machines)) = self.active_manager(master) {
+                manager.on_instance_removed(node, machines, ctx);
             }
         }
     }
@@ -304,44 +304,44 @@ impl Controllers {
     pub fn volumes_hang(&mut self, node: NodeId, hang: bool, ctx: &mut Ctx<'_>) {
         self.machines[node].holds_volumes = hang;
         for master in self.managers.ids().filter(|_| !hang) {
-            if let Some((manager, machines)) = self.acting(master) {
-                manager.volumes_let_go(node, machines, ctx);
+            if let Some((manager, machines)) = self.active_manager(master) {
+                manager.resume_volume_detaches(node, machines, ctx);
             }
         }
     }
     /// Sets the clock speed of a control-plane node for leader election, as a percentage of normal speed.
     pub fn set_pace(&mut self, master: MasterId, pace: u32) {
-        self.election.set_pace(master, pace);
+        self.election.set_clock_speed(master, pace);
     }
     /// Delivers SIGTERM or SIGKILL to the controller manager on this control-plane node.
     pub fn signal(&mut self, master: MasterId, signal: Signal, ctx: &mut Ctx<'_>) {
         let turn = self.election.signal(master, signal, ctx);
-        self.turn(turn, ctx);
+        self.apply_leadership_change(turn, ctx);
     }
     /// Starts the controller manager on this control-plane node at `version`.
     pub fn start(&mut self, master: MasterId, version: crate::base::Version, ctx: &mut Ctx<'_>) {
         self.election.start(master, version, ctx);
     }
 
-    fn acting(&mut self, master: MasterId) -> Option<(&mut ControllerManager, &IdVec<NodeId, Machine>)> {
+    fn active_manager(&mut self, master: MasterId) -> Option<(&mut ControllerManager, &IdVec<NodeId, InstanceInfo>)> {
         let manager = self.managers[master].as_deref_mut()?;
         Some((manager, &self.machines))
     }
 
     /// Applies a leadership change: a new leader begins to sync its caches, and a former leader drops all controller
     /// state.
-    fn turn(&mut self, turn: Option<Turn>, ctx: &mut Ctx<'_>) {
+    fn apply_leadership_change(&mut self, turn: Option<LeadershipChange>, ctx: &mut Ctx<'_>) {
         match turn {
-            Some(Turn::Leads(master)) => {
+            Some(LeadershipChange::Leads(master)) => {
                 let manager = ControllerManager::new(master, self.clients[master.index()], &self.election, ctx);
                 self.managers[master] = Some(Box::new(manager));
                 let incarnation = self.election.incarnation(master);
-                let mut draw = ctx.draw(Purpose::CacheSync, self.election.name(master), 0);
+                let mut draw = ctx.draw(Purpose::CacheSync, self.election.rng_name(master), 0);
                 let sync = ctx.spec.control_plane.controllers.cache_sync.sample(&mut draw);
                 let filled = ControllersEvent::CachesFilled { master, incarnation };
                 ctx.after(sync, crate::world::messages::event::Event::Controllers(filled));
             }
-            Some(Turn::Yields(master)) => self.managers[master] = None,
+            Some(LeadershipChange::Yields(master)) => self.managers[master] = None,
             None => {}
         }
     }

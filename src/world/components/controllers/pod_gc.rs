@@ -3,8 +3,8 @@
 //! Source: `pkg/controller/podgc/gc_controller.go` `gcOrphaned`, `gcTerminating`, `gcCheckPeriod`, `quarantineTime`.
 
 use super::ControllersEvent;
-use super::desk::{Desk, Errand};
-use super::node_lifecycle::pods_on;
+use super::context::{ControllerContext, NodeWrite};
+use super::node_lifecycle::cached_pods_on;
 use crate::base::{Id, Span, Time};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{NodeId, PodId};
@@ -13,9 +13,9 @@ use crate::world::messages::event::Event;
 use crate::world::store::{Change, NodeReady, PodObject};
 
 /// Interval between pod garbage collection runs.
-const PERIOD: Span = Span::secs(20);
+const GC_PERIOD: Span = Span::secs(20);
 /// How long a Node must be missing before its pods are removed, in versions that have this quarantine.
-const QUARANTINE: Span = Span::secs(40);
+const QUARANTINE_TIME: Span = Span::secs(40);
 
 /// The pod garbage collector's state: for each node, when its orphaned pods are removed.
 #[derive(Clone, Debug)]
@@ -30,40 +30,45 @@ impl PodGc {
         PodGc { phase, due: Vec::new() }
     }
     /// Schedules or cancels the removal of a node's orphaned pods, after a change to the Node or one of its pods.
-    pub(super) fn check(&mut self, node: NodeId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
-        let missing = desk.node(node, ctx).is_none();
-        let found = ctx.now.next_tick(self.phase, PERIOD);
-        match (!leavers(node, desk, ctx).is_empty(), *self.due(node)) {
+    pub(super) fn check_node(&mut self, node: NodeId, desk: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
+        let missing = desk.cached_node(node, ctx).is_none();
+        let found = ctx.now.next_tick(self.phase, GC_PERIOD);
+        match (!orphaned_pods(node, desk, ctx).is_empty(), *self.due_time_mut(node)) {
             (true, None) => {
                 let quarantine = missing && Behaviour::of(desk.version).orphan_quarantine;
-                self.arm(node, found + if quarantine { QUARANTINE } else { Span::ZERO }, desk, ctx);
+                self.schedule_collection(
+                    node,
+                    found + if quarantine { QUARANTINE_TIME } else { Span::ZERO },
+                    desk,
+                    ctx,
+                );
             }
-            (false, Some(_)) => *self.due(node) = None,
+            (false, Some(_)) => *self.due_time_mut(node) = None,
             (true, Some(_)) | (false, None) => {}
         }
     }
     /// Force-deletes the node's orphaned pods. Does nothing if the removal was cancelled or rescheduled.
-    pub(super) fn collect(&mut self, node: NodeId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
-        if *self.due(node) != Some(ctx.now) {
+    pub(super) fn delete_orphans(&mut self, node: NodeId, desk: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
+        if *self.due_time_mut(node) != Some(ctx.now) {
             return;
         }
-        *self.due(node) = None;
-        for pod in leavers(node, desk, ctx) {
-            desk.run(Errand::Orphan, node, Change::RemovePod { pod }, ctx);
+        *self.due_time_mut(node) = None;
+        for pod in orphaned_pods(node, desk, ctx) {
+            desk.write_for_node(NodeWrite::Orphan, node, Change::RemovePod { pod }, ctx);
         }
     }
     /// Retries a failed pod removal in the next garbage collection run.
-    pub(super) fn failed(&mut self, node: NodeId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
-        if self.due(node).is_none() && !ctx.store.pods_on(node).is_empty() {
-            let next = (ctx.now + Span::nanos(1)).next_tick(self.phase, PERIOD);
-            self.arm(node, next, desk, ctx);
+    pub(super) fn on_delete_failed(&mut self, node: NodeId, desk: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
+        if self.due_time_mut(node).is_none() && !ctx.store.pods_on(node).is_empty() {
+            let next = (ctx.now + Span::nanos(1)).next_tick(self.phase, GC_PERIOD);
+            self.schedule_collection(node, next, desk, ctx);
         }
     }
-    fn arm(&mut self, node: NodeId, at: Time, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
-        *self.due(node) = Some(at);
+    fn schedule_collection(&mut self, node: NodeId, at: Time, desk: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
+        *self.due_time_mut(node) = Some(at);
         ctx.at(at, Event::Controllers(ControllersEvent::Orphans { master: desk.master, node }));
     }
-    fn due(&mut self, node: NodeId) -> &mut Option<Time> {
+    fn due_time_mut(&mut self, node: NodeId) -> &mut Option<Time> {
         if self.due.len() <= node.index() {
             self.due.resize(node.index() + 1, None);
         }
@@ -73,12 +78,12 @@ impl PodGc {
 
 /// Returns the pods that no kubelet will ever finish deleting: all pods of a deleted Node, or the terminating pods of a
 /// node that is not Ready and out of service.
-fn leavers(node: NodeId, desk: &Desk<'_>, ctx: &Ctx<'_>) -> Vec<PodId> {
-    let ready = desk.node(node, ctx).map(|object| object.ready);
+fn orphaned_pods(node: NodeId, desk: &ControllerContext<'_>, ctx: &Ctx<'_>) -> Vec<PodId> {
+    let ready = desk.cached_node(node, ctx).map(|object| object.ready);
     let off = ready != Some(NodeReady::True) && desk.is_out_of_service(node, ctx);
     if ready.is_some() && !off {
         return Vec::new();
     }
     let leaves = |object: &PodObject| ready.is_none() || !object.is_live();
-    pods_on(node, desk, ctx).into_iter().filter(|(_, object)| leaves(object)).map(|(pod, _)| pod).collect()
+    cached_pods_on(node, desk, ctx).into_iter().filter(|(_, object)| leaves(object)).map(|(pod, _)| pod).collect()
 }

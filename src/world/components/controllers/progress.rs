@@ -5,8 +5,8 @@
 //! the real condition stores the time of the last progress, so a new leader continues from it, whereas here the timer
 //! restarts.
 
-use super::cache::Cache;
-use super::desk::Desk;
+use super::cache::PodCache;
+use super::context::ControllerContext;
 use super::{ControllersEvent, Key};
 use crate::base::Time;
 use crate::world::ids::AppId;
@@ -16,36 +16,43 @@ use crate::world::store::Change;
 
 /// The numbers of updated, old and Ready pods of a rollout.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Reached {
+struct RolloutCounts {
     updated: u32,
     old: u32,
     ready: u32,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Rollout {
+struct TrackedRollout {
     app: AppId,
     template: u32,
-    reached: Reached,
+    reached: RolloutCounts,
     /// When the rollout last made progress.
     since: Time,
 }
 
 /// The Deployment rollouts whose progress deadline is being tracked.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Progress {
-    rollouts: Vec<Rollout>,
+pub(super) struct ProgressTracker {
+    rollouts: Vec<TrackedRollout>,
 }
 
-impl Progress {
+impl ProgressTracker {
     /// Records any progress of the workload's rollout. If `begins` is set, starts tracking a rollout that is not
     /// tracked yet.
-    pub(super) fn look(&mut self, app: AppId, begins: bool, cache: &Cache, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
+    pub(super) fn record_progress(
+        &mut self,
+        app: AppId,
+        begins: bool,
+        cache: &PodCache,
+        desk: &ControllerContext<'_>,
+        ctx: &mut Ctx<'_>,
+    ) {
         let known = self.rollouts.iter().position(|rollout| rollout.app == app);
         if known.is_none() && !begins {
             return;
         }
-        let Some((template, reached, _)) = reached(app, cache, desk, ctx) else { return };
+        let Some((template, reached, _)) = rollout_status(app, cache, desk, ctx) else { return };
         match known {
             Some(place) if self.rollouts[place].template == template => {
                 let rollout = &mut self.rollouts[place];
@@ -57,7 +64,7 @@ impl Progress {
             }
             Some(place) => (self.rollouts[place].template, self.rollouts[place].since) = (template, ctx.now),
             None => {
-                self.rollouts.push(Rollout { app, template, reached, since: ctx.now });
+                self.rollouts.push(TrackedRollout { app, template, reached, since: ctx.now });
                 let deadline = ctx.spec.apps[app].rollout.progress_deadline;
                 ctx.after(
                     deadline,
@@ -69,10 +76,16 @@ impl Progress {
 
     /// Checks a rollout's progress deadline. Returns the write that marks the rollout as stalled if it is incomplete
     /// and made no progress in time.
-    pub(super) fn deadline(&mut self, app: AppId, cache: &Cache, desk: &Desk<'_>, ctx: &mut Ctx<'_>) -> Option<Change> {
+    pub(super) fn check_deadline(
+        &mut self,
+        app: AppId,
+        cache: &PodCache,
+        desk: &ControllerContext<'_>,
+        ctx: &mut Ctx<'_>,
+    ) -> Option<Change> {
         let place = self.rollouts.iter().position(|rollout| rollout.app == app)?;
         let due = self.rollouts[place].since + ctx.spec.apps[app].rollout.progress_deadline;
-        let (_, _, complete) = reached(app, cache, desk, ctx)?;
+        let (_, _, complete) = rollout_status(app, cache, desk, ctx)?;
         if !complete && due > ctx.now {
             ctx.at(due, Event::Controllers(ControllersEvent::ProgressDeadline { master: desk.master, app }));
             return None;
@@ -83,23 +96,28 @@ impl Progress {
 }
 
 /// Sends the write that sets the Deployment's `ProgressDeadlineExceeded` condition.
-pub(super) fn write(
+pub(super) fn write_stalled_condition(
     app: AppId,
     change: Change,
     queue: &mut super::workqueue::Workqueue,
-    desk: &Desk<'_>,
+    desk: &ControllerContext<'_>,
     ctx: &mut Ctx<'_>,
 ) {
-    queue.sent(Key::Deployment(app));
-    desk.write(Key::Deployment(app), change, ctx);
+    queue.record_write_sent(Key::Deployment(app));
+    desk.write_for_key(Key::Deployment(app), change, ctx);
 }
 
 /// Returns the desired pod template, the rollout's pod counts, and whether the rollout is complete.
-fn reached(app: AppId, cache: &Cache, desk: &Desk<'_>, ctx: &Ctx<'_>) -> Option<(u32, Reached, bool)> {
+fn rollout_status(
+    app: AppId,
+    cache: &PodCache,
+    desk: &ControllerContext<'_>,
+    ctx: &Ctx<'_>,
+) -> Option<(u32, RolloutCounts, bool)> {
     let heard = ctx.store.deployments().at(app, desk.cursor)?;
-    let mut reached = Reached::default();
+    let mut reached = RolloutCounts::default();
     for set in &heard.sets {
-        let count = cache.set(*set);
+        let count = cache.replica_set_counts(*set);
         if ctx.store.sets().now(*set).template == heard.template {
             reached.updated = count.active;
         } else {

@@ -8,10 +8,10 @@
 //! being deleted counts as failed (`pkg/controller/job/job_controller.go` `isPodFailed`, `backoff_utils.go`). Not
 //! modelled: `backoffLimit`, after which a Job fails.
 
-use super::cache::{Cache, Mark};
-use super::desk::Desk;
-use super::victims;
-use super::workqueue::{Settled, Workqueue};
+use super::cache::{PodCache, PodSummary};
+use super::context::ControllerContext;
+use super::scale_down;
+use super::workqueue::{SyncOutcome, Workqueue};
 use super::{ControllersEvent, Key};
 use crate::base::{Id, Span, Time};
 use crate::world::ids::{PodId, SetId};
@@ -21,17 +21,17 @@ use crate::world::spec::{Keeper, WorkloadKind};
 use crate::world::store::Change;
 
 /// Maximum number of pods that one sync creates or deletes. Source: `replica_set.go` `BurstReplicas`.
-const BURST: u32 = 500;
+const BURST_REPLICAS: u32 = 500;
 /// Size of the first batch of pod creations. Each successful batch doubles the size of the next.
 /// Source: `controller_utils.go` `SlowStartInitialBatchSize`.
-const FIRST_BATCH: u32 = 1;
+const SLOW_START_BATCH_SIZE: u32 = 1;
 /// Initial and maximum backoff of a Job after a pod failure. The backoff doubles with each failure.
 /// Source: `job_controller.go` DefaultJobPodFailureBackOff, MaxJobPodFailureBackOff.
-const JOB_PAUSE: (Span, Span) = (Span::secs(10), Span::mins(10));
+const JOB_BACKOFF: (Span, Span) = (Span::secs(10), Span::mins(10));
 
 /// The controller's expectations and pending work for one ReplicaSet.
 #[derive(Clone, Debug, Default)]
-struct Work {
+struct ReplicaSetState {
     /// Number of pod creations that the watch has not confirmed yet.
     creations: u32,
     /// Pods whose deletion the watch has not confirmed yet.
@@ -46,29 +46,29 @@ struct Work {
 
 /// The state of the ReplicaSet controller.
 #[derive(Clone, Debug, Default)]
-pub(super) struct ReplicaSets {
-    sets: Vec<Work>,
+pub(super) struct ReplicaSetController {
+    sets: Vec<ReplicaSetState>,
 }
 
-impl ReplicaSets {
-    fn work(&mut self, set: SetId) -> &mut Work {
+impl ReplicaSetController {
+    fn state_mut(&mut self, set: SetId) -> &mut ReplicaSetState {
         if self.sets.len() <= set.index() {
-            self.sets.resize(set.index() + 1, Work::default());
+            self.sets.resize(set.index() + 1, ReplicaSetState::default());
         }
         &mut self.sets[set.index()]
     }
 
     /// Handles an observed pod change: updates the ReplicaSet's expectations, and queues it if its pod count is wrong.
-    pub(super) fn pod_changed(
+    pub(super) fn on_pod_changed(
         &mut self,
         set: SetId,
         pod: PodId,
-        (old, new): (Mark, Mark),
-        cache: &Cache,
-        (queue, desk): (&mut Workqueue, &Desk<'_>),
+        (old, new): (PodSummary, PodSummary),
+        cache: &PodCache,
+        (queue, desk): (&mut Workqueue, &ControllerContext<'_>),
         ctx: &mut Ctx<'_>,
     ) {
-        let work = self.work(set);
+        let work = self.state_mut(set);
         if !old.known {
             work.creations = work.creations.saturating_sub(1);
         }
@@ -76,18 +76,18 @@ impl ReplicaSets {
             work.deletions.retain(|other| *other != pod);
         }
         if old.active && !new.active && ctx.spec.apps[ctx.store.pods().app(pod)].keeper == Keeper::Job {
-            work.lose_one(set, desk, ctx);
+            work.start_job_backoff(set, desk, ctx);
         }
-        self.check(set, cache, queue, desk, ctx);
+        self.enqueue_if_needed(set, cache, queue, desk, ctx);
     }
 
     /// Queues the ReplicaSet if its pod count differs from `spec.replicas` and no expectations or backoff are pending.
-    pub(super) fn check(
+    pub(super) fn enqueue_if_needed(
         &mut self,
         set: SetId,
-        cache: &Cache,
+        cache: &PodCache,
         queue: &mut Workqueue,
-        desk: &Desk<'_>,
+        desk: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {
         let Some(asked) = ctx.store.sets().at(set, desk.cursor) else { return };
@@ -95,8 +95,8 @@ impl ReplicaSets {
         if app.kind != WorkloadKind::Deployment || app.keeper == Keeper::Nobody {
             return;
         }
-        let off = asked.replicas != cache.set(set).active;
-        let work = self.work(set);
+        let off = asked.replicas != cache.replica_set_counts(set).active;
+        let work = self.state_mut(set);
         if off && work.creations == 0 && work.deletions.is_empty() && work.rests_until <= ctx.now {
             queue.add(Key::Set(set), desk, ctx);
         }
@@ -106,42 +106,42 @@ impl ReplicaSets {
     pub(super) fn reconcile(
         &mut self,
         set: SetId,
-        cache: &Cache,
+        cache: &PodCache,
         queue: &mut Workqueue,
-        desk: &Desk<'_>,
+        desk: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {
         let Some(asked) = ctx.store.sets().at(set, desk.cursor) else { return };
-        let (replicas, active) = (asked.replicas, cache.set(set).active);
-        let work = self.work(set);
+        let (replicas, active) = (asked.replicas, cache.replica_set_counts(set).active);
+        let work = self.state_mut(set);
         if work.creations > 0 || !work.deletions.is_empty() || work.rests_until > ctx.now {
             return;
         }
         if active < replicas {
-            let missing = (replicas - active).min(BURST);
-            (work.creations, work.to_create, work.batch) = (missing, missing, FIRST_BATCH);
+            let missing = (replicas - active).min(BURST_REPLICAS);
+            (work.creations, work.to_create, work.batch) = (missing, missing, SLOW_START_BATCH_SIZE);
             work.create_batch(set, queue, desk, ctx);
         } else if active > replicas {
-            let surplus = (active - replicas).min(BURST);
-            work.deletions = victims::choose(set, surplus as usize, desk, ctx);
+            let surplus = (active - replicas).min(BURST_REPLICAS);
+            work.deletions = scale_down::pods_to_delete(set, surplus as usize, desk, ctx);
             for pod in work.deletions.clone() {
-                queue.sent(Key::Set(set));
-                desk.write(Key::Set(set), Change::DeletePod { pod, grace: None }, ctx);
+                queue.record_write_sent(Key::Set(set));
+                desk.write_for_key(Key::Set(set), Change::DeletePod { pod, grace: None }, ctx);
             }
         }
     }
 
     /// Called when all writes of a batch are answered. Sends the next batch of creations, or cancels the remaining
     /// batches if a write failed. Returns whether the sync is finished.
-    pub(super) fn settled(
+    pub(super) fn on_batch_finished(
         &mut self,
         set: SetId,
-        settled: Settled,
+        settled: SyncOutcome,
         queue: &mut Workqueue,
-        desk: &Desk<'_>,
+        desk: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) -> bool {
-        let work = self.work(set);
+        let work = self.state_mut(set);
         if settled.failed {
             work.creations = work.creations.saturating_sub(work.to_create);
             work.to_create = 0;
@@ -156,8 +156,8 @@ impl ReplicaSets {
 
     /// Drops the expectations for a failed write. After a failed deletion, the next sync selects pods again and picks
     /// the same ones if they still exist.
-    pub(super) fn failed(&mut self, set: SetId) {
-        let work = self.work(set);
+    pub(super) fn clear_expectations(&mut self, set: SetId) {
+        let work = self.state_mut(set);
         if work.deletions.is_empty() {
             work.creations = work.creations.saturating_sub(1);
         } else {
@@ -166,22 +166,22 @@ impl ReplicaSets {
     }
 }
 
-impl Work {
+impl ReplicaSetState {
     /// Records the failure or deletion of a Job's pod, and starts the backoff before its replacement.
-    fn lose_one(&mut self, set: SetId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
-        let doubled = (0..self.lost).try_fold(JOB_PAUSE.0, |pause, _| (pause < JOB_PAUSE.1).then_some(pause * 2));
+    fn start_job_backoff(&mut self, set: SetId, desk: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
+        let doubled = (0..self.lost).try_fold(JOB_BACKOFF.0, |pause, _| (pause < JOB_BACKOFF.1).then_some(pause * 2));
         self.lost += 1;
-        self.rests_until = ctx.now + doubled.unwrap_or(JOB_PAUSE.1).min(JOB_PAUSE.1);
+        self.rests_until = ctx.now + doubled.unwrap_or(JOB_BACKOFF.1).min(JOB_BACKOFF.1);
         ctx.at(self.rests_until, Event::Controllers(ControllersEvent::JobGoesOn { master: desk.master, set }));
     }
 
-    fn create_batch(&mut self, set: SetId, queue: &mut Workqueue, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
+    fn create_batch(&mut self, set: SetId, queue: &mut Workqueue, desk: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         let batch = self.batch.min(self.to_create);
         self.to_create -= batch;
         self.batch *= 2;
         for _ in 0..batch {
-            queue.sent(Key::Set(set));
-            desk.write(Key::Set(set), Change::CreatePod { set }, ctx);
+            queue.record_write_sent(Key::Set(set));
+            desk.write_for_key(Key::Set(set), Change::CreatePod { set }, ctx);
         }
     }
 }

@@ -6,7 +6,7 @@ use crate::world::spec::RolloutSpec;
 
 /// The desired and available replica counts of one ReplicaSet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Part {
+pub(super) struct ReplicaCounts {
     /// The ReplicaSet's `spec.replicas`.
     pub(super) spec: u32,
     /// The ReplicaSet's `status.availableReplicas`.
@@ -15,7 +15,7 @@ pub(super) struct Part {
 
 /// The action that one sync of a rolling update takes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Step {
+pub(super) enum RolloutStep {
     /// Scales the new ReplicaSet to this count.
     New(u32),
     /// Scales old ReplicaSets to these counts, in the order given.
@@ -26,27 +26,32 @@ pub(super) enum Step {
 
 /// Resolves `maxSurge` (rounded up) and `maxUnavailable` (rounded down) to pod counts. If both are 0, `maxUnavailable`
 /// becomes 1. Source: `deployment_util.go` `ResolveFenceposts`.
-pub(super) fn fenceposts(rollout: &RolloutSpec, replicas: u32) -> (u32, u32) {
+pub(super) fn resolve_fenceposts(rollout: &RolloutSpec, replicas: u32) -> (u32, u32) {
     let surge = rollout.max_surge.of_rounding_up(replicas);
     let unavailable = rollout.max_unavailable.of_rounding_down(replicas);
     if surge == 0 && unavailable == 0 { (0, 1) } else { (surge, unavailable.min(replicas)) }
 }
 
 /// Returns the next step of a rolling update. `old` lists the old ReplicaSets, oldest first.
-pub(super) fn step(replicas: u32, (surge, unavailable): (u32, u32), new: Part, old: &[Part]) -> Step {
+pub(super) fn next_rollout_step(
+    replicas: u32,
+    (surge, unavailable): (u32, u32),
+    new: ReplicaCounts,
+    old: &[ReplicaCounts],
+) -> RolloutStep {
     let total = new.spec + old.iter().map(|part| part.spec).sum::<u32>();
     if new.spec > replicas {
-        return Step::New(replicas);
+        return RolloutStep::New(replicas);
     }
     let room = (replicas + surge).saturating_sub(total).min(replicas - new.spec);
     if room > 0 {
-        return Step::New(new.spec + room);
+        return RolloutStep::New(new.spec + room);
     }
     let min_available = replicas.saturating_sub(unavailable);
     let new_unavailable = new.spec.saturating_sub(new.available);
     let can_go = total.saturating_sub(min_available).saturating_sub(new_unavailable);
     if can_go == 0 {
-        return Step::Wait;
+        return RolloutStep::Wait;
     }
     let mut targets: Vec<u32> = old.iter().map(|part| part.spec).collect();
     // Remove unavailable old pods first (`cleanupUnhealthyReplicas`).
@@ -65,7 +70,7 @@ pub(super) fn step(replicas: u32, (surge, unavailable): (u32, u32), new: Part, o
         left -= gone;
     }
     let same = targets.iter().zip(old).all(|(target, part)| *target == part.spec);
-    if same { Step::Wait } else { Step::Old(targets) }
+    if same { RolloutStep::Wait } else { RolloutStep::Old(targets) }
 }
 
 /// Returns the new ReplicaSet sizes when a Deployment is scaled during a rollout. Each ReplicaSet gets a rounded,
@@ -73,7 +78,7 @@ pub(super) fn step(replicas: u32, (surge, unavailable): (u32, u32), new: Part, o
 ///
 /// `parts` are the current `spec.replicas` values, `was` is the total they were scaled for, and `allowed` is the new
 /// total. Both totals include `maxSurge`. Source: `deployment_util.go` `GetProportion`, `sync.go` `scale`.
-pub(super) fn proportional(parts: &[u32], was: u32, allowed: u32) -> Vec<u32> {
+pub(super) fn scale_proportionally(parts: &[u32], was: u32, allowed: u32) -> Vec<u32> {
     let total: i64 = parts.iter().map(|part| i64::from(*part)).sum();
     let mut left = i64::from(allowed) - total;
     let mut order: Vec<usize> = (0..parts.len()).collect();
@@ -87,7 +92,7 @@ pub(super) fn proportional(parts: &[u32], was: u32, allowed: u32) -> Vec<u32> {
         if size == 0 || left == 0 {
             continue;
         }
-        let wanted = rounded(size * i64::from(allowed), i64::from(was.max(1))) - size;
+        let wanted = div_round(size * i64::from(allowed), i64::from(was.max(1))) - size;
         let share = if left > 0 { wanted.clamp(0, left) } else { wanted.clamp(left, 0) };
         targets[*i] += share;
         left -= share;
@@ -99,7 +104,7 @@ pub(super) fn proportional(parts: &[u32], was: u32, allowed: u32) -> Vec<u32> {
 }
 
 /// Returns `a / b` rounded to the nearest integer, with halves rounded up. `b` must be positive.
-fn rounded(a: i64, b: i64) -> i64 {
+fn div_round(a: i64, b: i64) -> i64 {
     (2 * a + b).div_euclid(2 * b)
 }
 
@@ -108,12 +113,12 @@ mod tests {
     use super::*;
     use crate::base::IntOrPercent;
 
-    fn part(spec: u32, available: u32) -> Part {
-        Part { spec, available }
+    fn replica_counts(spec: u32, available: u32) -> ReplicaCounts {
+        ReplicaCounts { spec, available }
     }
 
     /// Reference implementation that follows `rolling.go` literally, with signed numbers and one ReplicaSet at a time.
-    fn literal(replicas: i64, surge: i64, unavailable: i64, new: (i64, i64), old: &[(i64, i64)]) -> Vec<i64> {
+    fn reference_step(replicas: i64, surge: i64, unavailable: i64, new: (i64, i64), old: &[(i64, i64)]) -> Vec<i64> {
         let all: i64 = new.0 + old.iter().map(|o| o.0).sum::<i64>();
         let mut result: Vec<i64> = std::iter::once(new.0).chain(old.iter().map(|o| o.0)).collect();
         let max_total = replicas + surge;
@@ -161,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rolling_step_agrees_with_a_literal_second_version_in_all_small_cases() {
+    fn rolling_update_steps_match_the_reference_implementation() {
         let mut cases = 0;
         for (replicas, surge, unavailable) in
             [(1, 1, 0), (2, 0, 1), (3, 1, 0), (3, 1, 1), (4, 1, 1), (5, 2, 1), (4, 4, 0)]
@@ -171,15 +176,16 @@ mod tests {
                     for a in 0..=replicas {
                         for b in 0..=2 {
                             for (a_up, b_up) in [(a, b), (a / 2, b), (a, 0), (0, 0), (a.min(1), b.min(1))] {
-                                let (news, olds) = (part(new, new_up), [part(a, a_up), part(b, b_up)]);
+                                let (news, olds) =
+                                    (replica_counts(new, new_up), [replica_counts(a, a_up), replica_counts(b, b_up)]);
                                 let mut got = vec![new, a, b];
-                                match step(replicas, (surge, unavailable), news, &olds) {
-                                    Step::New(to) => got[0] = to,
-                                    Step::Old(to) => got[1..].copy_from_slice(&to),
-                                    Step::Wait => {}
+                                match next_rollout_step(replicas, (surge, unavailable), news, &olds) {
+                                    RolloutStep::New(to) => got[0] = to,
+                                    RolloutStep::Old(to) => got[1..].copy_from_slice(&to),
+                                    RolloutStep::Wait => {}
                                 }
                                 let n = |x: u32| i64::from(x);
-                                let want = literal(
+                                let want = reference_step(
                                     n(replicas),
                                     n(surge),
                                     n(unavailable),
@@ -199,27 +205,27 @@ mod tests {
     }
 
     #[test]
-    fn fenceposts_round_surge_up_and_unavailable_down_and_never_forbid_both() {
+    fn max_surge_rounds_up_max_unavailable_rounds_down_and_both_are_never_zero() {
         let rollout = |surge, unavailable| RolloutSpec {
             max_surge: IntOrPercent::Percent(surge),
             max_unavailable: IntOrPercent::Percent(unavailable),
             ..RolloutSpec::DEFAULT
         };
-        assert_eq!(fenceposts(&rollout(25, 25), 3), (1, 0));
-        assert_eq!(fenceposts(&rollout(25, 25), 10), (3, 2));
-        assert_eq!(fenceposts(&rollout(0, 25), 3), (0, 1));
+        assert_eq!(resolve_fenceposts(&rollout(25, 25), 3), (1, 0));
+        assert_eq!(resolve_fenceposts(&rollout(25, 25), 10), (3, 2));
+        assert_eq!(resolve_fenceposts(&rollout(0, 25), 3), (0, 1));
     }
 
     #[test]
-    fn scaling_in_mid_roll_keeps_the_proportions_and_the_total() {
+    fn scaling_during_a_rollout_keeps_the_proportions_and_the_total() {
         // Example from the Deployment documentation ("Proportional scaling"): 10 replicas, `maxSurge` 3, 8 old and 5
         // new pods. Scaling to 15 adds 3 pods to the larger ReplicaSet and 2 to the smaller.
-        assert_eq!(proportional(&[8, 5], 13, 18), vec![11, 7]);
+        assert_eq!(scale_proportionally(&[8, 5], 13, 18), vec![11, 7]);
         for was in 1..12_u32 {
             for a in 0..=was {
                 for allowed in 0..20 {
                     let parts = [a, was - a];
-                    let targets = proportional(&parts, was, allowed);
+                    let targets = scale_proportionally(&parts, was, allowed);
                     assert_eq!(targets.iter().sum::<u32>(), allowed, "{parts:?} to {allowed}");
                 }
             }

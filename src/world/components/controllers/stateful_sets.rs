@@ -8,8 +8,8 @@
 //! A pod that never becomes Ready therefore blocks all later steps, including a rollback. A terminating pod on an
 //! unreachable node is not replaced while its Pod object exists.
 
-use super::cache::has_ended;
-use super::desk::Desk;
+use super::cache::is_terminal_phase;
+use super::context::ControllerContext;
 use super::workqueue::Workqueue;
 use super::{ControllersEvent, Key};
 use crate::world::behaviour::Behaviour;
@@ -20,16 +20,16 @@ use crate::world::spec::{RolloutKind, WorkloadKind};
 use crate::world::store::{Change, Phase, PodObject};
 
 /// A StatefulSet's observed pods, indexed by ordinal.
-struct Identities {
+struct PodsByOrdinal {
     pods: Vec<Option<(PodId, PodObject)>>,
     /// Pods whose ordinal is at or above `spec.replicas`, highest first.
     condemned: Vec<(u32, PodId, PodObject)>,
 }
 
-impl Identities {
-    fn heard(app: AppId, replicas: u32, desk: &Desk<'_>, ctx: &Ctx<'_>) -> Identities {
+impl PodsByOrdinal {
+    fn from_cache(app: AppId, replicas: u32, desk: &ControllerContext<'_>, ctx: &Ctx<'_>) -> PodsByOrdinal {
         let store = ctx.store;
-        let mut identities = Identities { pods: vec![None; replicas as usize], condemned: Vec::new() };
+        let mut identities = PodsByOrdinal { pods: vec![None; replicas as usize], condemned: Vec::new() };
         for pod in store.pods_of(app) {
             let object = store.pods().at(*pod, desk.cursor).filter(|object| !object.gone);
             let (Some(object), Some(ordinal)) = (object, store.index_of(*pod)) else { continue };
@@ -44,24 +44,24 @@ impl Identities {
 }
 
 /// Runs one sync of a StatefulSet: creates missing pods, deletes surplus ones, then continues any rolling update.
-pub(super) fn reconcile(app: AppId, queue: &mut Workqueue, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
+pub(super) fn reconcile(app: AppId, queue: &mut Workqueue, desk: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
     let store = ctx.store;
     let Some(heard) = store.deployments().at(app, desk.cursor) else { return };
     let of_template = |set: &&SetId| store.sets().now(**set).template == heard.template;
     let Some(newest) = heard.sets.iter().find(of_template).copied() else {
-        queue.sent(Key::Deployment(app));
+        queue.record_write_sent(Key::Deployment(app));
         let change = Change::CreateSet { app, template: heard.template };
-        return desk.write(Key::Deployment(app), change, ctx);
+        return desk.write_for_key(Key::Deployment(app), change, ctx);
     };
-    let identities = Identities::heard(app, heard.replicas, desk, ctx);
-    let mut sync = Sync { app, newest, oldest: heard.sets[0], queue, desk, ctx };
-    if sync.creates_and_waits(&identities) || sync.condemns(&identities) {
+    let identities = PodsByOrdinal::from_cache(app, heard.replicas, desk, ctx);
+    let mut sync = StatefulSetSync { app, newest, oldest: heard.sets[0], queue, desk, ctx };
+    if sync.create_missing_pods(&identities) || sync.delete_surplus_pods(&identities) {
         return;
     }
-    sync.rolls(&identities);
+    sync.delete_next_outdated_pod(&identities);
 }
 
-struct Sync<'s, 'd, 'c> {
+struct StatefulSetSync<'s, 'd, 'c> {
     app: AppId,
     /// The revision of the desired pod template.
     newest: SetId,
@@ -69,41 +69,41 @@ struct Sync<'s, 'd, 'c> {
     /// revision.
     oldest: SetId,
     queue: &'s mut Workqueue,
-    desk: &'s Desk<'d>,
+    desk: &'s ControllerContext<'d>,
     ctx: &'s mut Ctx<'c>,
 }
 
-impl Sync<'_, '_, '_> {
+impl StatefulSetSync<'_, '_, '_> {
     fn write(&mut self, change: Change) {
-        self.queue.sent(Key::Deployment(self.app));
-        self.desk.write(Key::Deployment(self.app), change, self.ctx);
+        self.queue.record_write_sent(Key::Deployment(self.app));
+        self.desk.write_for_key(Key::Deployment(self.app), change, self.ctx);
     }
-    fn delete(&mut self, pod: PodId) {
+    fn delete_pod(&mut self, pod: PodId) {
         self.write(Change::DeletePod { pod, grace: None });
     }
-    fn in_parallel(&self) -> bool {
+    fn is_parallel_policy(&self) -> bool {
         matches!(self.ctx.spec.apps[self.app].kind, WorkloadKind::StatefulSet { parallel: true })
     }
     /// Returns the revision for a new pod. Ordinals below `partition` keep the old template even when the pod is
     /// recreated.
-    fn revision(&self, ordinal: u32) -> SetId {
+    fn revision_for(&self, ordinal: u32) -> SetId {
         let rollout = &self.ctx.spec.apps[self.app].rollout;
         let held = rollout.kind == RolloutKind::RollingUpdate && ordinal < rollout.partition;
         if held { self.oldest } else { self.newest }
     }
 
     /// Creates missing pods and deletes finished ones in ordinal order. Returns true if the sync must stop and wait.
-    fn creates_and_waits(&mut self, identities: &Identities) -> bool {
-        let ordered = !self.in_parallel();
+    fn create_missing_pods(&mut self, identities: &PodsByOrdinal) -> bool {
+        let ordered = !self.is_parallel_policy();
         for (ordinal, place) in identities.pods.iter().enumerate() {
             let ordinal = ordinal as u32;
             let waits = match place {
                 None => {
-                    self.write(Change::CreatePodAt { set: self.revision(ordinal), index: ordinal });
+                    self.write(Change::CreatePodAt { set: self.revision_for(ordinal), index: ordinal });
                     true
                 }
-                Some((pod, object)) if has_ended(object.phase) => {
-                    self.delete(*pod);
+                Some((pod, object)) if is_terminal_phase(object.phase) => {
+                    self.delete_pod(*pod);
                     return true;
                 }
                 Some((_, object)) => !self.is_available(object),
@@ -115,11 +115,11 @@ impl Sync<'_, '_, '_> {
         false
     }
 
-    fn condemns(&mut self, identities: &Identities) -> bool {
-        let ordered = !self.in_parallel();
+    fn delete_surplus_pods(&mut self, identities: &PodsByOrdinal) -> bool {
+        let ordered = !self.is_parallel_policy();
         for (_, pod, object) in &identities.condemned {
             if object.deleting.is_none() {
-                self.delete(*pod);
+                self.delete_pod(*pod);
             }
             if ordered {
                 return true;
@@ -130,7 +130,7 @@ impl Sync<'_, '_, '_> {
 
     /// Deletes the outdated pod with the highest ordinal, once all pods above it are healthy (or available, depending
     /// on the version).
-    fn rolls(&mut self, identities: &Identities) {
+    fn delete_next_outdated_pod(&mut self, identities: &PodsByOrdinal) {
         let rollout = &self.ctx.spec.apps[self.app].rollout;
         if rollout.kind == RolloutKind::OnDelete {
             return;
@@ -146,7 +146,7 @@ impl Sync<'_, '_, '_> {
         for place in identities.pods[from..].iter().rev() {
             let Some((pod, object)) = place else { return };
             if object.set != self.newest && object.deleting.is_none() {
-                return self.delete(*pod);
+                return self.delete_pod(*pod);
             }
             let waits =
                 if behaviour.sets_await_availability { !self.is_available(object) } else { !is_healthy(object) };

@@ -5,9 +5,9 @@
 //! DefaultTolerationSeconds admission plugin. A new leader starts its timer when it first observes the taint.
 
 use super::ControllersEvent;
-use super::cache::has_ended;
-use super::desk::{Desk, Errand};
-use super::node_lifecycle::pods_on;
+use super::cache::is_terminal_phase;
+use super::context::{ControllerContext, NodeWrite};
+use super::node_lifecycle::cached_pods_on;
 use crate::base::{Id, Span, Time};
 use crate::world::ids::NodeId;
 use crate::world::messages::effects::Ctx;
@@ -16,7 +16,7 @@ use crate::world::store::Change;
 
 /// Delay before a failed pod deletion is retried. Source: `taint_manager.go` `retries` (5 attempts, 10 ms apart); the
 /// simulation retries without limit.
-const RETRY: Span = Span::millis(10);
+const RETRY_DELAY: Span = Span::millis(10);
 
 /// The taint eviction controller's state: for each tainted node, when its pods are deleted.
 #[derive(Clone, Debug, Default)]
@@ -26,48 +26,48 @@ pub(super) struct TaintEviction {
 
 impl TaintEviction {
     /// Starts or cancels a node's eviction timer according to its observed taints.
-    pub(super) fn node_changed(&mut self, node: NodeId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
-        let object = desk.node(node, ctx);
+    pub(super) fn on_node_changed(&mut self, node: NodeId, desk: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
+        let object = desk.cached_node(node, ctx);
         // No pod tolerates the `out-of-service` taint.
         let abandoned = object.is_some_and(|object| object.out_of_service);
         let tainted = abandoned || object.is_some_and(|object| object.no_execute.is_some());
         let toleration = if abandoned { Span::ZERO } else { ctx.spec.control_plane.controllers.toleration };
-        let due = self.due(node);
+        let due = self.due_time_mut(node);
         match (tainted, *due) {
-            (true, None) => self.arm(node, ctx.now + toleration, desk, ctx),
-            (true, Some(due)) if abandoned && due > ctx.now => self.arm(node, ctx.now, desk, ctx),
+            (true, None) => self.schedule_eviction(node, ctx.now + toleration, desk, ctx),
+            (true, Some(due)) if abandoned && due > ctx.now => self.schedule_eviction(node, ctx.now, desk, ctx),
             (false, Some(_)) => *due = None,
             (true, Some(_)) | (false, None) => {}
         }
     }
     /// Deletes the node's pods whose tolerations have expired. Does nothing if the timer was cancelled or moved.
-    pub(super) fn evict(&mut self, node: NodeId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
-        if *self.due(node) != Some(ctx.now) {
+    pub(super) fn evict_pods(&mut self, node: NodeId, desk: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
+        if *self.due_time_mut(node) != Some(ctx.now) {
             return;
         }
-        let out_of_service = desk.node(node, ctx).is_some_and(|object| object.out_of_service);
-        for (pod, object) in pods_on(node, desk, ctx) {
-            if ctx.store.layout().app(object.app).tolerates_unreachable && !out_of_service {
+        let out_of_service = desk.cached_node(node, ctx).is_some_and(|object| object.out_of_service);
+        for (pod, object) in cached_pods_on(node, desk, ctx) {
+            if ctx.store.layout().workload(object.app).tolerates_unreachable && !out_of_service {
                 continue;
             }
             // DaemonSet pods tolerate these taints indefinitely (`util/daemonset_util.go`).
-            if object.is_live() && !has_ended(object.phase) && !ctx.spec.apps[object.app].is_daemon() {
-                desk.run(Errand::TaintEviction, node, Change::DeletePod { pod, grace: None }, ctx);
+            if object.is_live() && !is_terminal_phase(object.phase) && !ctx.spec.apps[object.app].is_daemon() {
+                desk.write_for_node(NodeWrite::TaintEviction, node, Change::DeletePod { pod, grace: None }, ctx);
             }
         }
     }
     /// Schedules a retry after deleting a pod from the node failed.
-    pub(super) fn failed(&mut self, node: NodeId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
-        let at = ctx.now + RETRY;
-        if self.due(node).is_some_and(|due| due <= ctx.now) {
-            self.arm(node, at, desk, ctx);
+    pub(super) fn on_delete_failed(&mut self, node: NodeId, desk: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
+        let at = ctx.now + RETRY_DELAY;
+        if self.due_time_mut(node).is_some_and(|due| due <= ctx.now) {
+            self.schedule_eviction(node, at, desk, ctx);
         }
     }
-    fn arm(&mut self, node: NodeId, at: Time, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
-        *self.due(node) = Some(at);
+    fn schedule_eviction(&mut self, node: NodeId, at: Time, desk: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
+        *self.due_time_mut(node) = Some(at);
         ctx.at(at, Event::Controllers(ControllersEvent::EvictFrom { master: desk.master, node }));
     }
-    fn due(&mut self, node: NodeId) -> &mut Option<Time> {
+    fn due_time_mut(&mut self, node: NodeId) -> &mut Option<Time> {
         if self.due.len() <= node.index() {
             self.due.resize(node.index() + 1, None);
         }

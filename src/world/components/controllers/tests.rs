@@ -9,7 +9,7 @@ use crate::world::testkit::{FakeCluster, small_spec};
 
 /// Test harness: the controllers with an API server that has no latency, and kubelets that start and stop pods
 /// instantly.
-struct Play {
+struct Harness {
     fake: FakeCluster,
     controllers: Controllers,
     told: Revision,
@@ -21,19 +21,19 @@ struct Play {
     range: (usize, usize),
 }
 
-const START: Version = Version::new(1, 20, 2);
+const INITIAL_VERSION: Version = Version::new(1, 20, 2);
 
-impl Play {
+impl Harness {
     /// Creates a steady-state cluster of `nodes` nodes with all pods Ready. Node `i` is in zone `i % zones`. There are
     /// two controller managers, and the first is the leader.
-    fn new(spec: Spec, nodes: u32, zones: u32, seed: u64) -> Play {
+    fn new(spec: Spec, nodes: u32, zones: u32, seed: u64) -> Harness {
         let mut fake = FakeCluster::new(spec, seed);
         let clients: Vec<ClientId> = (0..2).map(|_| fake.watches.add(Revision(1))).collect();
         for client in &clients {
             fake.watches.cursor_mut(*client).connected = true;
         }
         let controllers = Controllers::new(clients);
-        let mut play = Play {
+        let mut play = Harness {
             fake,
             controllers,
             told: Revision(0),
@@ -48,21 +48,21 @@ impl Play {
         for app in play.fake.spec.apps.ids() {
             for i in 0..play.fake.spec.apps[app].replicas {
                 let set = play.fake.store.deployments().now(app).sets[0];
-                play.put(Change::CreatePod { set });
+                play.apply_to_store(Change::CreatePod { set });
                 let pod = *play.fake.store.pods_of(app).last().expect("just created");
-                play.put(Change::Bind { pod, node: NodeId(i % nodes) });
-                play.put(Change::PodStatus { pod, phase: Phase::Running, ready: true });
+                play.apply_to_store(Change::Bind { pod, node: NodeId(i % nodes) });
+                play.apply_to_store(Change::PodStatus { pod, phase: Phase::Running, ready: true });
             }
         }
         for app in play.fake.spec.apps.ids() {
             let pods = play.fake.store.pods_of(app).iter().map(|pod| (*pod, Endpoint::Ready)).collect();
-            play.put(Change::Endpoints { app, pods });
+            play.apply_to_store(Change::Endpoints { app, pods });
         }
         let component = Component::ControllerManager;
         let known = play.fake.store.lease(component).1;
-        play.put(Change::Lease { component, holder: Some((MasterId(0), 0)), known });
+        play.apply_to_store(Change::Lease { component, holder: Some((MasterId(0), 0)), known });
         for change in play.controllers.first_budgets(&mut play.fake.ctx()) {
-            play.put(change);
+            play.apply_to_store(change);
         }
         play.controllers.begin(MasterId(0), &mut play.fake.ctx());
         play.told = play.fake.store.revision();
@@ -76,41 +76,41 @@ impl Play {
         self.fake.pulses.set(node, true, self.fake.now);
         let name = Name::new("node").part(u64::from(node.0));
         self.controllers.add_node(node, name, Some(PoolId(0)), zone.0, &mut self.fake.ctx());
-        self.put(Change::RegisterNode { node, version: START });
-        self.put(Change::NodeStatus { node, ready: NodeReady::True });
-        self.put(Change::NodeTaints { node, no_schedule: false, no_execute: false });
+        self.apply_to_store(Change::RegisterNode { node, version: INITIAL_VERSION });
+        self.apply_to_store(Change::NodeStatus { node, ready: NodeReady::True });
+        self.apply_to_store(Change::NodeTaints { node, no_schedule: false, no_execute: false });
         node
     }
-    fn put(&mut self, change: Change) {
+    fn apply_to_store(&mut self, change: Change) {
         self.fake.store.apply(&change, self.fake.now).expect("the test's own write is admitted");
     }
     /// Applies a write from another client and delivers it to the controllers immediately.
     fn write(&mut self, change: Change) -> Result<(), ApiError> {
         let result = self.fake.store.apply(&change, self.fake.now).map(|_| ());
-        self.spread();
+        self.flush_writes();
         result
     }
-    fn silence(&mut self, node: NodeId) {
+    fn stop_heartbeats(&mut self, node: NodeId) {
         self.fake.pulses.set(node, false, self.fake.now);
         self.controllers.pulse(node, false, &mut self.fake.ctx());
     }
     /// Runs the simulation until time `end`, in seconds.
-    fn until(&mut self, end: u64) {
+    fn run_until(&mut self, end: u64) {
         let end = Time::ZERO + Span::secs(end);
-        self.spread();
+        self.flush_writes();
         while self.fake.out.queue.next_time().is_some_and(|at| at <= end) {
             let popped = self.fake.out.queue.pop().expect("one is pending");
             self.fake.now = popped.at;
             if let Event::Controllers(event) = popped.event {
                 self.controllers.step(event, &mut self.fake.ctx());
             }
-            self.spread();
+            self.flush_writes();
         }
         self.fake.now = end;
     }
     /// Applies and answers pending writes and delivers their watch events, until nothing more happens at the current
     /// time.
-    fn spread(&mut self) {
+    fn flush_writes(&mut self) {
         loop {
             let requests = std::mem::take(&mut self.fake.out.requests);
             let news = self.fake.store.revision();
@@ -136,7 +136,7 @@ impl Play {
             let (live, healthy) = live.fold((0, 0), |sum, pod| (sum.0 + 1, sum.1 + usize::from(pod.ready)));
             self.range = (self.range.0.min(healthy), self.range.1.max(live));
             if self.kubelets {
-                self.start_and_stop();
+                self.simulate_kubelets();
             }
             let (from, to) =
                 (std::mem::replace(&mut self.told, self.fake.store.revision()), self.fake.store.revision());
@@ -146,12 +146,12 @@ impl Play {
             }
         }
     }
-    fn start_and_stop(&mut self) {
+    fn simulate_kubelets(&mut self) {
         for app in self.fake.spec.apps.ids() {
             for pod in self.fake.store.pods_of(app).to_vec() {
                 let object = self.fake.store.pods().now(pod);
                 if object.deleting.is_some() {
-                    self.put(Change::RemovePod { pod });
+                    self.apply_to_store(Change::RemovePod { pod });
                 } else if object.node.is_none() {
                     let fits = |node: &NodeId| {
                         let object = self.fake.store.nodes().now(*node);
@@ -159,8 +159,8 @@ impl Play {
                     };
                     let node = self.fake.store.nodes().ids().find(fits);
                     if let Some(node) = node {
-                        self.put(Change::Bind { pod, node });
-                        self.put(Change::PodStatus { pod, phase: Phase::Running, ready: true });
+                        self.apply_to_store(Change::Bind { pod, node });
+                        self.apply_to_store(Change::PodStatus { pod, phase: Phase::Running, ready: true });
                     }
                 }
             }
@@ -169,7 +169,7 @@ impl Play {
     fn pods(&self) -> Vec<PodId> {
         self.fake.store.pods_of(AppId(0)).to_vec()
     }
-    fn wrote(&self, wanted: impl Fn(&Change) -> bool) -> Vec<Time> {
+    fn write_times(&self, wanted: impl Fn(&Change) -> bool) -> Vec<Time> {
         self.writes.iter().filter(|(_, change)| wanted(change)).map(|(at, _)| *at).collect()
     }
     fn endpoint(&self, pod: PodId) -> Endpoint {
@@ -180,9 +180,9 @@ impl Play {
     }
 }
 
-fn spec(replicas: u32) -> Spec {
+fn spec_with_replicas(replicas: u32) -> Spec {
     let mut spec = small_spec();
-    spec.control_plane.from = START;
+    spec.control_plane.from = INITIAL_VERSION;
     spec.apps.iter_mut().for_each(|app| app.replicas = replicas);
     spec
 }
@@ -192,10 +192,10 @@ fn secs(at: Time) -> f64 {
 }
 
 #[test]
-fn a_quiet_cluster_has_nothing_pending_and_nothing_to_write() {
-    let mut play = Play::new(spec(6), 3, 1, 1);
+fn an_idle_cluster_schedules_no_events_and_makes_no_writes() {
+    let mut play = Harness::new(spec_with_replicas(6), 3, 1, 1);
     assert!(play.fake.out.queue.is_empty());
-    play.until(3600);
+    play.run_until(3600);
     assert!(play.writes.is_empty(), "{:?}", play.writes);
     assert_eq!(play.fake.out.queue.pushed(), 0);
     let budget = play.fake.store.budgets().now(BudgetId(0));
@@ -203,40 +203,40 @@ fn a_quiet_cluster_has_nothing_pending_and_nothing_to_write() {
 }
 
 #[test]
-fn an_event_stays_small() {
+fn a_controller_event_stays_within_its_size_limit() {
     assert!(size_of::<Event>() <= 24, "{}", size_of::<Event>());
 }
 
 /// A terminating pod no longer counts as a replica, so it is replaced immediately (`replica_set.go`). The PDB allows a
 /// disruption again once the replacement is Ready (`disruption.go`).
 #[test]
-fn an_evicted_pod_is_replaced_its_endpoint_leaves_and_the_budget_refills() {
-    let mut play = Play::new(spec(6), 3, 1, 1);
-    play.until(10);
+fn an_evicted_pod_is_replaced_loses_its_endpoint_and_the_pdb_recovers() {
+    let mut play = Harness::new(spec_with_replicas(6), 3, 1, 1);
+    play.run_until(10);
     let pod = play.pods()[0];
     play.kubelets = false;
     assert_eq!(play.write(Change::Evict { pod, grace: None }), Ok(()));
     assert_eq!(play.write(Change::Evict { pod: play.pods()[1], grace: None }), Err(ApiError::TooManyRequests));
-    play.until(11);
+    play.run_until(11);
     assert_eq!(play.endpoint(pod), Endpoint::Terminating);
     assert_eq!(play.pods().len(), 7, "the terminating pod and its replacement");
     assert_eq!(play.fake.store.budgets().now(BudgetId(0)).allowed, 0);
     play.kubelets = true;
-    play.spread();
-    play.start_and_stop();
-    play.until(12);
+    play.flush_writes();
+    play.simulate_kubelets();
+    play.run_until(12);
     assert_eq!(play.pods().len(), 6);
     assert_eq!(play.endpoint(pod), Endpoint::Absent);
     let budget = play.fake.store.budgets().now(BudgetId(0));
     assert_eq!((budget.allowed, budget.disrupted.len()), (1, 0));
-    play.until(1000);
+    play.run_until(1000);
     assert!(play.fake.out.queue.is_empty(), "quiet again");
 }
 
 #[test]
-fn two_drains_at_once_only_block_each_other() {
-    let mut play = Play::new(spec(9), 3, 1, 1);
-    play.until(10);
+fn two_concurrent_drains_respect_the_pdb_and_both_finish() {
+    let mut play = Harness::new(spec_with_replicas(9), 3, 1, 1);
+    play.run_until(10);
     for node in [0, 1] {
         play.write(Change::Cordon { node: NodeId(node), unschedulable: true }).expect("cordoned");
     }
@@ -249,15 +249,15 @@ fn two_drains_at_once_only_block_each_other() {
                 assert!(play.pods().iter().filter(|pod| healthy(pod)).count() >= 8);
             }
         }
-        play.until(second);
+        play.run_until(second);
     }
     assert!(refused > 0);
     assert!(play.fake.store.pods_on(NodeId(0)).is_empty() && play.fake.store.pods_on(NodeId(1)).is_empty());
 }
 
 #[test]
-fn a_budget_over_several_apps_adds_them_up() {
-    let mut spec = spec(4);
+fn a_pdb_over_several_workloads_sums_their_pods() {
+    let mut spec = spec_with_replicas(4);
     let mut other = spec.apps[AppId(0)].clone();
     (other.name, other.replicas) = ("api".to_owned(), 6);
     spec.apps.push(other);
@@ -267,7 +267,7 @@ fn a_budget_over_several_apps_adds_them_up() {
         rule: BudgetRule::MinAvailable(IntOrPercent::Percent(75)),
         unhealthy: UnhealthyEviction::IfHealthyBudget,
     }];
-    let play = Play::new(spec, 3, 1, 1);
+    let play = Harness::new(spec, 3, 1, 1);
     let budget = play.fake.store.budgets().now(BudgetId(0));
     // `desiredHealthy` is 75% of 10, rounded up.
     assert_eq!((budget.expected, budget.desired, budget.healthy, budget.allowed), (10, 8, 10, 2));
@@ -276,16 +276,16 @@ fn a_budget_over_several_apps_adds_them_up() {
 /// After a power loss, detection takes the grace period minus up to 10 s (Lease age) plus up to 5 s (monitor period):
 /// 30 to 45 s with a 40 s grace period (`node_lifecycle_controller.go`).
 #[test]
-fn a_silent_node_is_found_between_30_and_45_seconds_later_and_all_its_pods_are_marked() {
+fn a_dead_node_is_detected_in_30_to_45_s_and_its_pods_are_marked_not_ready() {
     let (mut first, mut last, mut sum) = (f64::MAX, 0.0_f64, 0.0);
     for seed in 0..300 {
-        let mut play = Play::new(spec(6), 3, 1, seed);
+        let mut play = Harness::new(spec_with_replicas(6), 3, 1, seed);
         play.fake.now = Time::ZERO + Span::secs(100) + Span::millis(33 * seed);
         let struck = play.fake.now;
-        play.silence(NodeId(1));
-        play.until(200);
+        play.stop_heartbeats(NodeId(1));
+        play.run_until(200);
         assert_eq!(play.node(1).ready, NodeReady::Unknown);
-        let found = secs(play.wrote(|change| matches!(change, Change::NodeStatus { .. }))[0]) - secs(struck);
+        let found = secs(play.write_times(|change| matches!(change, Change::NodeStatus { .. }))[0]) - secs(struck);
         (first, last, sum) = (first.min(found), last.max(found), sum + found);
         for pod in play.fake.store.pods_on(NodeId(1)) {
             assert_eq!(play.endpoint(*pod), Endpoint::Absent);
@@ -297,24 +297,24 @@ fn a_silent_node_is_found_between_30_and_45_seconds_later_and_all_its_pods_are_m
 }
 
 #[test]
-fn every_monitor_tick_as_an_event_finds_the_same_at_the_same_time() {
+fn simulating_every_node_health_check_gives_the_same_detection_time() {
     for seed in 0..20 {
         let run = |eager: bool| {
-            let mut play = Play::new(spec(6), 4, 2, seed);
+            let mut play = Harness::new(spec_with_replicas(6), 4, 2, seed);
             let manager = play.controllers.managers[MasterId(0)].as_deref_mut().expect("it leads");
             manager.nodes.eager = eager;
             if eager {
-                let (manager, machines) = play.controllers.acting(MasterId(0)).expect("it leads");
-                manager.wake_monitor(machines, &mut play.fake.ctx());
+                let (manager, machines) = play.controllers.active_manager(MasterId(0)).expect("it leads");
+                manager.schedule_node_health_check(machines, &mut play.fake.ctx());
             }
-            play.until(50);
-            play.silence(NodeId(1));
-            play.until(53 + seed);
-            play.silence(NodeId(2));
-            play.until(130);
+            play.run_until(50);
+            play.stop_heartbeats(NodeId(1));
+            play.run_until(53 + seed);
+            play.stop_heartbeats(NodeId(2));
+            play.run_until(130);
             play.fake.pulses.set(NodeId(1), true, play.fake.now);
             play.write(Change::NodeStatus { node: NodeId(1), ready: NodeReady::True }).expect("it is back");
-            play.until(400);
+            play.run_until(400);
             play.writes
         };
         let lazy = run(false);
@@ -327,12 +327,12 @@ fn every_monitor_tick_as_an_event_finds_the_same_at_the_same_time() {
 /// garbage collection or the kubelet then removes them.
 #[test]
 fn pods_of_a_lost_node_are_deleted_when_their_toleration_ends() {
-    let mut play = Play::new(spec(6), 3, 1, 5);
-    play.until(100);
-    play.silence(NodeId(1));
-    play.until(600);
-    let taint = play.wrote(|change| matches!(change, Change::NodeTaints { no_execute: true, .. }))[0];
-    let deleted = play.wrote(|change| matches!(change, Change::DeletePod { .. }));
+    let mut play = Harness::new(spec_with_replicas(6), 3, 1, 5);
+    play.run_until(100);
+    play.stop_heartbeats(NodeId(1));
+    play.run_until(600);
+    let taint = play.write_times(|change| matches!(change, Change::NodeTaints { no_execute: true, .. }))[0];
+    let deleted = play.write_times(|change| matches!(change, Change::DeletePod { .. }));
     assert_eq!(deleted.len(), 2);
     assert!(deleted.iter().all(|at| at.since(taint) == Span::secs(300)), "{taint} {deleted:?}");
     assert_eq!(play.pods().len(), 6);
@@ -341,13 +341,13 @@ fn pods_of_a_lost_node_are_deleted_when_their_toleration_ends() {
 
 #[test]
 fn a_node_that_comes_back_loses_its_taints_and_keeps_its_pods() {
-    let mut play = Play::new(spec(6), 3, 1, 5);
-    play.until(100);
-    play.silence(NodeId(1));
-    play.until(200);
+    let mut play = Harness::new(spec_with_replicas(6), 3, 1, 5);
+    play.run_until(100);
+    play.stop_heartbeats(NodeId(1));
+    play.run_until(200);
     play.fake.pulses.set(NodeId(1), true, play.fake.now);
     play.write(Change::NodeStatus { node: NodeId(1), ready: NodeReady::True }).expect("it is back");
-    play.until(1000);
+    play.run_until(1000);
     let node = play.node(1);
     assert!(!node.no_schedule && node.no_execute.is_none());
     assert_eq!(play.fake.store.pods_on(NodeId(1)).len(), 2);
@@ -356,34 +356,34 @@ fn a_node_that_comes_back_loses_its_taints_and_keeps_its_pods() {
 
 /// When every zone is fully disrupted, all pods are marked not Ready but none is evicted (`handleDisruption`).
 #[test]
-fn when_all_nodes_fall_silent_none_is_tainted_no_execute() {
-    let mut play = Play::new(spec(6), 3, 3, 5);
-    play.until(100);
+fn no_node_is_tainted_no_execute_when_all_nodes_are_unreachable() {
+    let mut play = Harness::new(spec_with_replicas(6), 3, 3, 5);
+    play.run_until(100);
     for node in 0..3 {
-        play.silence(NodeId(node));
+        play.stop_heartbeats(NodeId(node));
     }
-    play.until(1000);
+    play.run_until(1000);
     for node in 0..3 {
         assert_eq!(play.node(node).ready, NodeReady::Unknown);
         assert!(play.node(node).no_schedule && play.node(node).no_execute.is_none());
     }
     assert!(play.pods().iter().all(|pod| play.endpoint(*pod) == Endpoint::Absent));
-    assert!(play.wrote(|change| matches!(change, Change::DeletePod { .. })).is_empty());
+    assert!(play.write_times(|change| matches!(change, Change::DeletePod { .. })).is_empty());
 }
 
 /// The cloud node lifecycle controller deletes the Node object once it is not Ready. Pod garbage collection removes its
 /// remaining pods 40 to 60 s later (`gc_controller.go`).
 #[test]
-fn a_machine_that_is_gone_takes_its_node_object_and_then_its_pods_along() {
-    let mut play = Play::new(spec(6), 3, 1, 9);
-    play.until(100);
+fn a_terminated_instance_has_its_node_and_then_its_pods_deleted() {
+    let mut play = Harness::new(spec_with_replicas(6), 3, 1, 9);
+    play.run_until(100);
     play.kubelets = false;
-    play.silence(NodeId(1));
+    play.stop_heartbeats(NodeId(1));
     play.controllers.machine_gone(NodeId(1), &mut play.fake.ctx());
-    play.until(300);
+    play.run_until(300);
     assert!(!play.node(1).exists);
-    let gone = play.wrote(|change| matches!(change, Change::DeleteNode { .. }))[0];
-    let removed = play.wrote(|change| matches!(change, Change::RemovePod { .. }));
+    let gone = play.write_times(|change| matches!(change, Change::DeleteNode { .. }))[0];
+    let removed = play.write_times(|change| matches!(change, Change::RemovePod { .. }));
     assert_eq!(removed.len(), 2);
     let wait = removed[0].since(gone).as_secs_f64();
     assert!((40.0..=60.1).contains(&wait), "{wait}");
@@ -391,55 +391,55 @@ fn a_machine_that_is_gone_takes_its_node_object_and_then_its_pods_along() {
 
 /// No controller acts until a standby has acquired the Lease and synced its caches. It then catches up on all changes.
 #[test]
-fn a_gap_without_a_leader_freezes_everything_until_the_next_one_acts() {
-    let mut play = Play::new(spec(6), 3, 1, 2);
-    play.until(100);
+fn controllers_do_nothing_until_a_new_leader_takes_over() {
+    let mut play = Harness::new(spec_with_replicas(6), 3, 1, 2);
+    play.run_until(100);
     play.controllers.signal(MasterId(0), Signal::Kill, &mut play.fake.ctx());
     play.kubelets = false;
     let pod = play.pods()[0];
     assert_eq!(play.write(Change::Evict { pod, grace: None }), Ok(()));
-    play.until(112);
+    play.run_until(112);
     assert_eq!(play.endpoint(pod), Endpoint::Ready, "the endpoint of a pod that is being deleted");
     assert_eq!(play.pods().len(), 6);
-    play.until(130);
+    play.run_until(130);
     assert_eq!(play.controllers.leader(), Some(MasterId(1)));
     assert_eq!(play.endpoint(pod), Endpoint::Terminating);
     assert_eq!(play.pods().len(), 7);
-    let first = play.wrote(|change| !matches!(change, Change::Lease { .. }))[0];
-    let taken = play.wrote(|change| matches!(change, Change::Lease { .. }))[0];
+    let first = play.write_times(|change| !matches!(change, Change::Lease { .. }))[0];
+    let taken = play.write_times(|change| matches!(change, Change::Lease { .. }))[0];
     assert!(first.since(taken) >= Span::secs(2), "caches first: {taken} {first}");
-    play.until(2000);
+    play.run_until(2000);
     assert!(play.fake.out.queue.is_empty(), "quiet again");
 }
 
 #[test]
-fn a_new_leader_gives_a_silent_node_a_whole_grace_period_again() {
-    let mut play = Play::new(spec(6), 3, 1, 2);
-    play.until(100);
-    play.silence(NodeId(1));
+fn a_new_leader_restarts_the_grace_period_of_an_unreachable_node() {
+    let mut play = Harness::new(spec_with_replicas(6), 3, 1, 2);
+    play.run_until(100);
+    play.stop_heartbeats(NodeId(1));
     play.controllers.signal(MasterId(0), Signal::Kill, &mut play.fake.ctx());
-    play.until(300);
-    let taken = play.wrote(|change| matches!(change, Change::Lease { .. }))[0];
-    let found = play.wrote(|change| matches!(change, Change::NodeStatus { .. }))[0];
+    play.run_until(300);
+    let taken = play.write_times(|change| matches!(change, Change::Lease { .. }))[0];
+    let found = play.write_times(|change| matches!(change, Change::NodeStatus { .. }))[0];
     assert!(found.since(taken) >= Span::secs(42), "{taken} {found}");
 }
 
 #[test]
-fn a_rollout_replaces_every_pod_and_never_goes_below_what_must_stay() {
+fn a_rollout_replaces_every_pod_and_respects_max_unavailable() {
     for replicas in [1, 2, 3, 10, 37] {
-        let mut play = Play::new(spec(replicas), 3, 1, 2);
-        play.until(10);
+        let mut play = Harness::new(spec_with_replicas(replicas), 3, 1, 2);
+        play.run_until(10);
         let before = play.pods();
         let (surge, unavailable) = (replicas.div_ceil(4) as usize, replicas as usize / 4);
         play.write(Change::NewTemplate { app: AppId(0) }).expect("a new template");
-        play.until(100);
+        play.run_until(100);
         let after = play.pods();
         assert_eq!(after.len(), before.len());
         assert!(play.range.0 >= before.len() - unavailable, "{:?} of {replicas}", play.range);
         assert!(play.range.1 <= before.len() + surge, "{:?} of {replicas}", play.range);
         assert!(after.iter().all(|pod| !before.contains(pod)));
         assert!(after.iter().all(|pod| play.endpoint(*pod) == Endpoint::Ready));
-        play.until(800);
+        play.run_until(800);
         assert!(play.fake.out.queue.is_empty(), "quiet again, the progress deadline behind it");
     }
 }
@@ -447,85 +447,85 @@ fn a_rollout_replaces_every_pod_and_never_goes_below_what_must_stay() {
 /// Pods are created in batches of 1, 2, 4 and so on (`slowStartBatch`). A failed batch ends the sync, and the retry
 /// backoff starts at 5 ms.
 #[test]
-fn failing_writes_are_tried_again_ever_later_and_succeed_when_the_api_is_back() {
-    let mut play = Play::new(spec(16), 3, 1, 2);
-    play.until(10);
+fn failed_writes_are_retried_with_backoff_until_the_api_recovers() {
+    let mut play = Harness::new(spec_with_replicas(16), 3, 1, 2);
+    play.run_until(10);
     play.broken = Some(ApiError::Unavailable);
     for pod in play.pods().into_iter().take(8) {
-        play.put(Change::RemovePod { pod });
+        play.apply_to_store(Change::RemovePod { pod });
     }
-    play.until(12);
-    let tries = play.wrote(|change| matches!(change, Change::CreatePod { .. }));
+    play.run_until(12);
+    let tries = play.write_times(|change| matches!(change, Change::CreatePod { .. }));
     assert!((8..=11).contains(&tries.len()), "5 ms doubled for two seconds: {}", tries.len());
     play.broken = None;
     play.writes.clear();
-    play.until(30);
+    play.run_until(30);
     assert_eq!(play.pods().len(), 16);
-    assert_eq!(play.wrote(|change| matches!(change, Change::CreatePod { .. })).len(), 8);
+    assert_eq!(play.write_times(|change| matches!(change, Change::CreatePod { .. })).len(), 8);
 }
 
 #[test]
 fn min_ready_seconds_slow_a_rollout_down() {
-    let mut slow = spec(3);
+    let mut slow = spec_with_replicas(3);
     slow.apps.iter_mut().for_each(|app| app.rollout.min_ready = Span::secs(10));
-    let mut play = Play::new(slow, 3, 1, 2);
-    play.until(100);
+    let mut play = Harness::new(slow, 3, 1, 2);
+    play.run_until(100);
     play.write(Change::NewTemplate { app: AppId(0) }).expect("a new template");
-    play.until(115);
+    play.run_until(115);
     assert!(play.fake.store.sets().now(SetId(0)).replicas > 0);
-    play.until(140);
+    play.run_until(140);
     assert_eq!(play.fake.store.sets().now(SetId(0)).replicas, 0);
 }
 
 /// If marking a node Unknown fails and the node renews its Lease before the next health check, it stays Ready.
 #[test]
-fn a_node_that_comes_back_before_it_could_be_marked_is_not_tainted() {
-    let mut play = Play::new(spec(6), 3, 1, 5);
-    play.until(100);
-    play.silence(NodeId(1));
+fn a_node_that_recovers_before_it_is_marked_unknown_is_not_tainted() {
+    let mut play = Harness::new(spec_with_replicas(6), 3, 1, 5);
+    play.run_until(100);
+    play.stop_heartbeats(NodeId(1));
     play.broken = Some(ApiError::Unavailable);
-    while play.wrote(|change| matches!(change, Change::NodeStatus { .. })).is_empty() {
+    while play.write_times(|change| matches!(change, Change::NodeStatus { .. })).is_empty() {
         let next = play.fake.now.nanos() / 1_000_000_000 + 1;
-        play.until(next);
+        play.run_until(next);
     }
     play.fake.pulses.set(NodeId(1), true, play.fake.now);
     play.broken = None;
-    play.until(1000);
+    play.run_until(1000);
     assert!(play.node(1).no_execute.is_none() && play.node(1).ready == NodeReady::True);
     assert!(play.fake.out.queue.is_empty());
-    play.silence(NodeId(1));
-    play.until(1100);
+    play.stop_heartbeats(NodeId(1));
+    play.run_until(1100);
     assert_eq!(play.node(1).ready, NodeReady::Unknown, "the next silence is found");
 }
 
 /// A status write based on an outdated PodDisruptionBudget fails with a conflict and is retried (`disruption.go`).
 #[test]
-fn a_budget_that_changed_meanwhile_is_read_again() {
-    let mut play = Play::new(spec(6), 3, 1, 5);
-    play.until(10);
+fn a_conflicting_pdb_status_write_is_retried() {
+    let mut play = Harness::new(spec_with_replicas(6), 3, 1, 5);
+    play.run_until(10);
     let pod = play.pods()[0];
     play.write(Change::Evict { pod, grace: None }).expect("granted");
     play.broken = Some(ApiError::Conflict);
-    play.until(11);
-    assert!(play.wrote(|change| matches!(change, Change::BudgetStatus { .. })).len() > 3);
+    play.run_until(11);
+    assert!(play.write_times(|change| matches!(change, Change::BudgetStatus { .. })).len() > 3);
     play.broken = None;
-    play.until(20);
+    play.run_until(20);
     assert_eq!(play.fake.store.budgets().now(BudgetId(0)).allowed, 1);
 }
 
 /// A relist after a lost watch has the same effect as the missed watch events.
 #[test]
-fn what_was_missed_is_made_up_for_by_a_relist() {
-    let mut play = Play::new(spec(6), 3, 1, 5);
-    play.until(10);
+fn a_relist_makes_up_for_missed_watch_events() {
+    let mut play = Harness::new(spec_with_replicas(6), 3, 1, 5);
+    play.run_until(10);
     for pod in play.pods().into_iter().take(3) {
-        play.put(Change::RemovePod { pod });
+        play.apply_to_store(Change::RemovePod { pod });
     }
     let now = play.fake.store.revision();
     play.told = now;
     play.fake.watches.cursor_mut(ClientId(0)).revision = now;
     play.controllers.listed(MasterId(0), now, &mut play.fake.ctx());
-    play.until(20);
+    play.run_until(20);
     assert_eq!(play.pods().len(), 6);
     assert!(play.pods().iter().all(|pod| play.endpoint(*pod) == Endpoint::Ready));
     assert!(play.fake.out.queue.is_empty());

@@ -9,8 +9,8 @@
 //! for that timeout. Out-of-service nodes are not waited for. Not modelled: per-node volume limits.
 
 use super::ControllersEvent;
-use super::cache::has_ended;
-use super::desk::{Desk, Errand};
+use super::cache::is_terminal_phase;
+use super::context::{ControllerContext, NodeWrite};
 use crate::base::{Id, Name, Span, Time};
 use crate::world::ids::{NodeId, VolumeId};
 use crate::world::messages::effects::Ctx;
@@ -23,25 +23,25 @@ use crate::world::store::{Change, PodObject};
 const MAX_WAIT_FOR_UNMOUNT: Span = Span::mins(6);
 /// Period of the attach/detach reconciler, which delays each operation and retry.
 /// Source: `attach_detach_controller.go` ReconcilerLoopPeriod.
-const LOOP: Span = Span::millis(100);
+const RECONCILE_PERIOD: Span = Span::millis(100);
 
 /// Initial and maximum backoff after a failed detach. The backoff doubles after each failure.
 /// Source: `pkg/util/goroutinemap/exponentialbackoff/exponential_backoff.go`.
-const RETRY: (Span, Span) = (Span::millis(500), Span::secs(122));
+const DETACH_BACKOFF: (Span, Span) = (Span::millis(500), Span::secs(122));
 
 /// Returns the first retry at or after `now` of a detach that first failed at `since`.
-fn next_try(since: Time, now: Time) -> Time {
-    let (mut at, mut pause) = (since, RETRY.0);
+fn next_detach_retry(since: Time, now: Time) -> Time {
+    let (mut at, mut pause) = (since, DETACH_BACKOFF.0);
     while at < now {
         at += pause;
-        pause = (pause * 2).min(RETRY.1);
+        pause = (pause * 2).min(DETACH_BACKOFF.1);
     }
     at
 }
 
 /// The operation in progress for a volume.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum Work {
+enum VolumeOperation {
     #[default]
     None,
     /// The cloud provider is attaching the volume to this node, and finishes at this time.
@@ -56,88 +56,103 @@ enum Work {
 
 /// The state of the attach/detach controller.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Volumes {
-    work: Vec<Work>,
+pub(super) struct AttachDetachController {
+    work: Vec<VolumeOperation>,
     /// Number of attach and detach operations so far for each volume. Keys the random sample of each duration.
     operations: Vec<u64>,
 }
 
-impl Volumes {
+impl AttachDetachController {
     /// Starts attaching or detaching the volume if necessary, after a change to the volume or to a pod that uses it.
-    pub(super) fn check(&mut self, volume: VolumeId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
+    pub(super) fn reconcile(&mut self, volume: VolumeId, desk: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         if self.work.len() <= volume.index() {
-            self.work.resize(volume.index() + 1, Work::None);
+            self.work.resize(volume.index() + 1, VolumeOperation::None);
             self.operations.resize(volume.index() + 1, 0);
         }
         let object = *ctx.store.volume(volume);
         let work = self.work[volume.index()];
-        let users = users(volume, desk, ctx);
+        let users = nodes_using(volume, desk, ctx);
         let holds = |node| object.mounted && !desk.is_out_of_service(node, ctx);
         match (object.attached, work) {
-            (_, Work::Attaching(..) | Work::Detaching(_) | Work::Hanging(_)) => {}
-            (Some(node), _) if users.iter().any(|(on, _)| *on == node) => self.work[volume.index()] = Work::None,
-            (Some(node), Work::Waiting(until)) if until > ctx.now && holds(node) => {}
-            (Some(node), Work::None) if holds(node) => {
-                self.begin(volume, Work::Waiting(ctx.now + MAX_WAIT_FOR_UNMOUNT), desk, ctx);
+            (_, VolumeOperation::Attaching(..) | VolumeOperation::Detaching(_) | VolumeOperation::Hanging(_)) => {}
+            (Some(node), _) if users.iter().any(|(on, _)| *on == node) => {
+                self.work[volume.index()] = VolumeOperation::None
+            }
+            (Some(node), VolumeOperation::Waiting(until)) if until > ctx.now && holds(node) => {}
+            (Some(node), VolumeOperation::None) if holds(node) => {
+                self.start_operation(volume, VolumeOperation::Waiting(ctx.now + MAX_WAIT_FOR_UNMOUNT), desk, ctx);
             }
             (Some(_), _) => {
-                let at = ctx.now + LOOP + self.lasting(volume, false, ctx);
-                self.begin(volume, Work::Detaching(at), desk, ctx);
+                let at = ctx.now + RECONCILE_PERIOD + self.sample_duration(volume, false, ctx);
+                self.start_operation(volume, VolumeOperation::Detaching(at), desk, ctx);
             }
             (None, _) => {
-                self.work[volume.index()] = Work::None;
+                self.work[volume.index()] = VolumeOperation::None;
                 // Do not attach a volume for a pod that is being deleted (`DetermineVolumeAction`).
                 if let Some((node, _)) = users.iter().find(|(_, live)| *live) {
-                    let at = ctx.now + LOOP + self.lasting(volume, true, ctx);
-                    self.begin(volume, Work::Attaching(*node, at), desk, ctx);
+                    let at = ctx.now + RECONCILE_PERIOD + self.sample_duration(volume, true, ctx);
+                    self.start_operation(volume, VolumeOperation::Attaching(*node, at), desk, ctx);
                 }
             }
         }
     }
 
     /// Handles the end of the volume's attach, detach or wait for unmount, and writes the result to the API server.
-    pub(super) fn over(&mut self, volume: VolumeId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
+    pub(super) fn finish_operation(&mut self, volume: VolumeId, desk: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         let Some(work) = self.work.get(volume.index()).copied() else { return };
         let change = match work {
-            Work::Attaching(node, at) if at == ctx.now => Change::AttachVolume { volume, node },
-            Work::Detaching(at) if at == ctx.now => {
+            VolumeOperation::Attaching(node, at) if at == ctx.now => Change::AttachVolume { volume, node },
+            VolumeOperation::Detaching(at) if at == ctx.now => {
                 let node = ctx.store.volume(volume).attached;
                 if node.is_some_and(|node| desk.machines[node].holds_volumes) {
-                    self.work[volume.index()] = Work::Hanging(at);
+                    self.work[volume.index()] = VolumeOperation::Hanging(at);
                     return;
                 }
                 Change::DetachVolume { volume }
             }
-            Work::Waiting(at) if at == ctx.now => return self.check(volume, desk, ctx),
-            Work::None | Work::Attaching(..) | Work::Detaching(_) | Work::Waiting(_) | Work::Hanging(_) => return,
+            VolumeOperation::Waiting(at) if at == ctx.now => return self.reconcile(volume, desk, ctx),
+            VolumeOperation::None
+            | VolumeOperation::Attaching(..)
+            | VolumeOperation::Detaching(_)
+            | VolumeOperation::Waiting(_)
+            | VolumeOperation::Hanging(_) => return,
         };
-        self.work[volume.index()] = Work::None;
-        desk.run(Errand::Volume, NodeId(volume.0), change, ctx);
+        self.work[volume.index()] = VolumeOperation::None;
+        desk.write_for_node(NodeWrite::Volume, NodeId(volume.0), change, ctx);
     }
 
     /// Resumes the node's hanging detach operations, each at its next retry.
-    pub(super) fn let_go(&mut self, node: NodeId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
+    pub(super) fn resume_detaches(&mut self, node: NodeId, desk: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         for index in 0..self.work.len() {
             let volume = VolumeId::from_index(index);
-            let Work::Hanging(since) = self.work[index] else { continue };
+            let VolumeOperation::Hanging(since) = self.work[index] else { continue };
             if ctx.store.volume(volume).attached == Some(node) {
-                self.begin(volume, Work::Detaching(next_try(since, ctx.now)), desk, ctx);
+                self.start_operation(volume, VolumeOperation::Detaching(next_detach_retry(since, ctx.now)), desk, ctx);
             }
         }
     }
 
     /// Re-evaluates the volume after writing the result of an attach or detach failed.
-    pub(super) fn failed(&mut self, volume: VolumeId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
-        self.check(volume, desk, ctx);
+    pub(super) fn on_write_failed(&mut self, volume: VolumeId, desk: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
+        self.reconcile(volume, desk, ctx);
     }
 
-    fn begin(&mut self, volume: VolumeId, work: Work, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
+    fn start_operation(
+        &mut self,
+        volume: VolumeId,
+        work: VolumeOperation,
+        desk: &ControllerContext<'_>,
+        ctx: &mut Ctx<'_>,
+    ) {
         self.work[volume.index()] = work;
-        let (Work::Attaching(_, at) | Work::Detaching(at) | Work::Waiting(at)) = work else { return };
+        let (VolumeOperation::Attaching(_, at) | VolumeOperation::Detaching(at) | VolumeOperation::Waiting(at)) = work
+        else {
+            return;
+        };
         ctx.at(at, Event::Controllers(ControllersEvent::Volume { master: desk.master, volume }));
     }
 
-    fn lasting(&mut self, volume: VolumeId, attach: bool, ctx: &Ctx<'_>) -> Span {
+    fn sample_duration(&mut self, volume: VolumeId, attach: bool, ctx: &Ctx<'_>) -> Span {
         let count = &mut self.operations[volume.index()];
         *count += 1;
         let app = ctx.spec.apps.ids().filter(|app| ctx.spec.apps[*app].volume.is_some());
@@ -152,14 +167,14 @@ impl Volumes {
 
 /// Returns the node of each bound, unfinished pod that uses the volume, with a flag that is false if the pod is being
 /// deleted.
-fn users(volume: VolumeId, desk: &Desk<'_>, ctx: &Ctx<'_>) -> Vec<(NodeId, bool)> {
+fn nodes_using(volume: VolumeId, desk: &ControllerContext<'_>, ctx: &Ctx<'_>) -> Vec<(NodeId, bool)> {
     let apps = ctx.spec.apps.ids().filter(|app| ctx.store.is_volume_of(*app, volume));
     let pods = apps.flat_map(|app| ctx.store.pods_of(app).iter().copied());
     let needs = |pod: &crate::world::ids::PodId| ctx.store.volume_of(*pod) == Some(volume);
     let bound = |object: PodObject| Some((object.node?, object.deleting.is_none()));
     pods.filter(needs)
-        .filter_map(|pod| desk.pod(pod, ctx))
-        .filter(|object| !has_ended(object.phase))
+        .filter_map(|pod| desk.cached_pod(pod, ctx))
+        .filter(|object| !is_terminal_phase(object.phase))
         .filter_map(bound)
         .collect()
 }

@@ -12,7 +12,7 @@ use crate::world::spec::{ControllerLimits, Keeper, WorkloadKind};
 
 /// A controller that has its own work queue and workers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Controller {
+pub(super) enum ControllerKind {
     Deployment,
     StatefulSet,
     DaemonSet,
@@ -23,53 +23,53 @@ pub(super) enum Controller {
     NodeLifecycle,
 }
 
-impl Controller {
-    const COUNT: usize = Controller::NodeLifecycle as usize + 1;
+impl ControllerKind {
+    const COUNT: usize = ControllerKind::NodeLifecycle as usize + 1;
 
     /// Returns the controller responsible for the work queue key.
-    pub(super) fn of(key: Key, ctx: &Ctx<'_>) -> Controller {
+    pub(super) fn for_key(key: Key, ctx: &Ctx<'_>) -> ControllerKind {
         match key {
             Key::Deployment(app) => match ctx.spec.apps[app].kind {
-                WorkloadKind::Deployment => Controller::Deployment,
-                WorkloadKind::StatefulSet { .. } => Controller::StatefulSet,
-                WorkloadKind::DaemonSet { .. } => Controller::DaemonSet,
+                WorkloadKind::Deployment => ControllerKind::Deployment,
+                WorkloadKind::StatefulSet { .. } => ControllerKind::StatefulSet,
+                WorkloadKind::DaemonSet { .. } => ControllerKind::DaemonSet,
             },
-            Key::Set(set) if ctx.spec.apps[ctx.store.sets().now(set).app].keeper == Keeper::Job => Controller::Job,
-            Key::Set(_) => Controller::ReplicaSet,
-            Key::Endpoints(_) => Controller::EndpointSlice,
-            Key::Budget(_) => Controller::Disruption,
-            Key::Taints(_) => Controller::NodeLifecycle,
+            Key::Set(set) if ctx.spec.apps[ctx.store.sets().now(set).app].keeper == Keeper::Job => ControllerKind::Job,
+            Key::Set(_) => ControllerKind::ReplicaSet,
+            Key::Endpoints(_) => ControllerKind::EndpointSlice,
+            Key::Budget(_) => ControllerKind::Disruption,
+            Key::Taints(_) => ControllerKind::NodeLifecycle,
         }
     }
 
     /// Maximum number of objects that the controller reconciles concurrently. Two controllers have no flag for that.
     /// Source, the same in 1.25 and 1.36: `Run` in `disruption.go` and in `node_lifecycle_controller.go`.
-    const fn workers(self, limits: &ControllerLimits) -> u32 {
+    const fn worker_count(self, limits: &ControllerLimits) -> u32 {
         match self {
-            Controller::Deployment => limits.deployment_workers,
-            Controller::StatefulSet => limits.stateful_set_workers,
-            Controller::DaemonSet => limits.daemon_set_workers,
-            Controller::ReplicaSet => limits.replica_set_workers,
-            Controller::Job => limits.job_workers,
-            Controller::EndpointSlice => limits.endpoint_slice_workers,
-            Controller::Disruption => 1,
-            Controller::NodeLifecycle => 8,
+            ControllerKind::Deployment => limits.deployment_workers,
+            ControllerKind::StatefulSet => limits.stateful_set_workers,
+            ControllerKind::DaemonSet => limits.daemon_set_workers,
+            ControllerKind::ReplicaSet => limits.replica_set_workers,
+            ControllerKind::Job => limits.job_workers,
+            ControllerKind::EndpointSlice => limits.endpoint_slice_workers,
+            ControllerKind::Disruption => 1,
+            ControllerKind::NodeLifecycle => 8,
         }
     }
 }
 
 /// The worker pools of all controllers in one controller manager process.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Workers {
-    at_work: [u32; Controller::COUNT],
+pub(super) struct WorkerPools {
+    at_work: [u32; ControllerKind::COUNT],
     /// For each controller, the keys waiting for a free worker, oldest first.
-    lines: [VecDeque<Key>; Controller::COUNT],
+    lines: [VecDeque<Key>; ControllerKind::COUNT],
 }
 
-impl Workers {
+impl WorkerPools {
     /// Assigns `key` to a free worker and returns true, or queues it and returns false if all workers are busy.
-    pub(super) fn take_up(&mut self, controller: Controller, key: Key, limits: &ControllerLimits) -> bool {
-        let is_free = self.at_work[controller as usize] < controller.workers(limits);
+    pub(super) fn assign_or_queue(&mut self, controller: ControllerKind, key: Key, limits: &ControllerLimits) -> bool {
+        let is_free = self.at_work[controller as usize] < controller.worker_count(limits);
         match is_free {
             true => self.at_work[controller as usize] += 1,
             false => self.lines[controller as usize].push_back(key),
@@ -79,7 +79,7 @@ impl Workers {
 
     /// Called when a worker finishes an object. Returns the next waiting key for it, or frees the worker if there is
     /// none.
-    pub(super) fn go_on(&mut self, controller: Controller) -> Option<Key> {
+    pub(super) fn next_or_release(&mut self, controller: ControllerKind) -> Option<Key> {
         let next = self.lines[controller as usize].pop_front();
         self.at_work[controller as usize] -= u32::from(next.is_none());
         next
@@ -93,11 +93,17 @@ mod tests {
 
     #[test]
     fn objects_wait_in_order_for_a_worker_of_their_own_controller() {
-        let (mut workers, budgets) = (Workers::default(), [0, 1, 2].map(|budget| Key::Budget(BudgetId(budget))));
+        let (mut workers, budgets) = (WorkerPools::default(), [0, 1, 2].map(|budget| Key::Budget(BudgetId(budget))));
         let limits = &ControllerLimits::default();
-        assert_eq!(budgets.map(|key| workers.take_up(Controller::Disruption, key, limits)), [true, false, false]);
-        assert!(workers.take_up(Controller::EndpointSlice, Key::Endpoints(AppId(0)), limits));
-        assert_eq!([(); 3].map(|()| workers.go_on(Controller::Disruption)), [Some(budgets[1]), Some(budgets[2]), None]);
-        assert!(workers.take_up(Controller::Disruption, budgets[0], limits));
+        assert_eq!(
+            budgets.map(|key| workers.assign_or_queue(ControllerKind::Disruption, key, limits)),
+            [true, false, false]
+        );
+        assert!(workers.assign_or_queue(ControllerKind::EndpointSlice, Key::Endpoints(AppId(0)), limits));
+        assert_eq!(
+            [(); 3].map(|()| workers.next_or_release(ControllerKind::Disruption)),
+            [Some(budgets[1]), Some(budgets[2]), None]
+        );
+        assert!(workers.assign_or_queue(ControllerKind::Disruption, budgets[0], limits));
     }
 }

@@ -1,8 +1,8 @@
 //! Controller work queues. An object is queued at most once, is not reconciled while its writes are in flight, and is
 //! retried with backoff after a failure.
 
-use super::desk::Desk;
-use super::workers::{Controller, Workers};
+use super::context::ControllerContext;
+use super::workers::{ControllerKind, WorkerPools};
 use super::{ControllersEvent, Key};
 use crate::base::{Id, IdVec, Name, Span, Time};
 use crate::world::behaviour::Behaviour;
@@ -14,23 +14,23 @@ use crate::world::spec::Spec;
 
 /// Initial retry delay for an object whose writes failed. It doubles after each failure.
 /// Source: client-go `util/workqueue/default_rate_limiters.go`.
-const RETRY_FIRST: Span = Span::millis(5);
+const RETRY_BASE_DELAY: Span = Span::millis(5);
 /// Initial retry delay of the EndpointSlice controller.
 /// Source: `pkg/controller/endpointslice/endpointslice_controller.go` defaultSyncBackOff.
-const SLICES_RETRY_FIRST: Span = Span::secs(1);
+const SLICE_RETRY_BASE_DELAY: Span = Span::secs(1);
 /// Maximum retry delay for an object whose writes failed.
 /// Source: client-go `util/workqueue/default_rate_limiters.go`.
-const RETRY_MAX: Span = Span::secs(1000);
+const RETRY_MAX_DELAY: Span = Span::secs(1000);
 
 /// The work queue state of one object.
 #[derive(Clone, Copy, Debug)]
-struct Slot {
+struct ItemState {
     /// When the object is reconciled, or `Time::NEVER` if it is not scheduled. `Reconcile` events at other times are
     /// stale.
     due: Time,
     /// Whether `due` is the end of a retry backoff.
     backing_off: bool,
-    turn: Turn,
+    turn: WorkerAssignment,
     /// Number of writes for this object that have not been answered yet.
     busy: u32,
     /// Whether the object was queued again while its writes were in flight.
@@ -40,27 +40,27 @@ struct Slot {
     failures: u32,
 }
 
-impl Slot {
+impl ItemState {
     fn is_queued(&self) -> bool {
-        self.turn == Turn::InLine || self.due != Time::NEVER && !self.backing_off
+        self.turn == WorkerAssignment::InLine || self.due != Time::NEVER && !self.backing_off
     }
 }
 
 /// Whether an object is waiting for, or held by, a controller worker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Turn {
+enum WorkerAssignment {
     /// The object is neither waiting for a worker nor being reconciled.
     NotYet,
     /// The object is waiting for a free worker, which will see all changes observed until then.
     InLine,
     /// A worker of this controller is reconciling the object.
-    Held(Controller),
+    Held(ControllerKind),
 }
 
-const IDLE: Slot = Slot {
+const IDLE_ITEM: ItemState = ItemState {
     due: Time::NEVER,
     backing_off: false,
-    turn: Turn::NotYet,
+    turn: WorkerAssignment::NotYet,
     busy: 0,
     dirty: false,
     failed: false,
@@ -69,7 +69,7 @@ const IDLE: Slot = Slot {
 
 /// The outcome of a sync once all of its writes have been answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Settled {
+pub(super) struct SyncOutcome {
     /// Whether at least one write failed.
     pub(super) failed: bool,
     /// Whether the object changed while the writes were in flight, so that it needs another sync.
@@ -79,8 +79,8 @@ pub(super) struct Settled {
 /// The work queues of all controllers in one controller manager process.
 #[derive(Clone, Debug)]
 pub(super) struct Workqueue {
-    slots: [Vec<Slot>; 5],
-    workers: Workers,
+    slots: [Vec<ItemState>; 5],
+    workers: WorkerPools,
     apps: IdVec<AppId, Name>,
     budgets: IdVec<BudgetId, Name>,
 }
@@ -89,7 +89,7 @@ impl Workqueue {
     pub(super) fn new(spec: &Spec) -> Workqueue {
         Workqueue {
             slots: std::array::from_fn(|_| Vec::new()),
-            workers: Workers::default(),
+            workers: WorkerPools::default(),
             apps: spec.apps.iter().map(|app| Name::new(&app.name)).collect(),
             budgets: spec.budgets.iter().map(|budget| Name::new(&budget.name)).collect(),
         }
@@ -97,95 +97,101 @@ impl Workqueue {
 
     /// Queues an object to be reconciled after a sampled processing delay, or marks it dirty if its writes are in
     /// flight.
-    pub(super) fn add(&mut self, key: Key, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
-        let slot = self.slot(key);
+    pub(super) fn add(&mut self, key: Key, desk: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
+        let slot = self.item_mut(key);
         if slot.busy > 0 {
             slot.dirty = true;
         } else if !slot.is_queued() {
-            let name = self.name(key, desk, ctx);
+            let name = self.rng_name(key, desk, ctx);
             let mut draw = ctx.draw(Purpose::Reconcile, name, desk.cursor.0);
             let due = ctx.now + ctx.spec.timings.reconcile.sample(&mut draw);
-            self.put(key, due, false, desk, ctx);
+            self.schedule_at(key, due, false, desk, ctx);
         }
     }
     /// Whether the object is already queued or marked dirty, so that `add` would have no effect.
-    pub(super) fn has(&mut self, key: Key) -> bool {
-        let slot = self.slot(key);
+    pub(super) fn is_queued_or_dirty(&mut self, key: Key) -> bool {
+        let slot = self.item_mut(key);
         if slot.busy > 0 { slot.dirty } else { slot.is_queued() }
     }
     /// Returns true if the object is due now and a worker has taken it. If all workers are busy, the object waits and
-    /// is later returned by [`Workqueue::next`].
-    pub(super) fn take(&mut self, key: Key, ctx: &Ctx<'_>) -> bool {
-        let slot = self.slot(key);
+    /// is later returned by [`Workqueue::next_for_worker`].
+    pub(super) fn try_start(&mut self, key: Key, ctx: &Ctx<'_>) -> bool {
+        let slot = self.item_mut(key);
         if slot.due != ctx.now {
             return false;
         }
         slot.due = Time::NEVER;
         // A progress deadline writes without going through the queue, so a write may already be in flight.
-        if slot.busy > 0 || slot.turn == Turn::InLine {
+        if slot.busy > 0 || slot.turn == WorkerAssignment::InLine {
             slot.dirty |= slot.busy > 0;
             return false;
         }
-        let controller = Controller::of(key, ctx);
-        let is_taken = self.workers.take_up(controller, key, &ctx.store.layout().controller_limits);
-        self.slot(key).turn = if is_taken { Turn::Held(controller) } else { Turn::InLine };
+        let controller = ControllerKind::for_key(key, ctx);
+        let is_taken = self.workers.assign_or_queue(controller, key, &ctx.store.layout().controller_limits);
+        self.item_mut(key).turn = if is_taken { WorkerAssignment::Held(controller) } else { WorkerAssignment::InLine };
         is_taken
     }
     /// Releases the worker that holds `after`, unless writes are still in flight, and returns the next key for that
     /// worker.
-    pub(super) fn next(&mut self, after: Key) -> Option<Key> {
-        let slot = self.slot(after);
-        let (Turn::Held(controller), 0) = (slot.turn, slot.busy) else { return None };
-        slot.turn = Turn::NotYet;
-        let next = self.workers.go_on(controller)?;
-        self.slot(next).turn = Turn::Held(controller);
+    pub(super) fn next_for_worker(&mut self, after: Key) -> Option<Key> {
+        let slot = self.item_mut(after);
+        let (WorkerAssignment::Held(controller), 0) = (slot.turn, slot.busy) else { return None };
+        slot.turn = WorkerAssignment::NotYet;
+        let next = self.workers.next_or_release(controller)?;
+        self.item_mut(next).turn = WorkerAssignment::Held(controller);
         Some(next)
     }
     /// Records that a write for this object is in flight.
-    pub(super) fn sent(&mut self, key: Key) {
-        self.slot(key).busy += 1;
+    pub(super) fn record_write_sent(&mut self, key: Key) {
+        self.item_mut(key).busy += 1;
     }
     /// Records the response to one write for this object (`done` means success). After the last response, returns the
     /// outcome of the sync.
-    pub(super) fn answered(&mut self, key: Key, done: bool) -> Option<Settled> {
-        let slot = self.slot(key);
+    pub(super) fn record_response(&mut self, key: Key, done: bool) -> Option<SyncOutcome> {
+        let slot = self.item_mut(key);
         slot.failed |= !done;
         slot.busy = slot.busy.checked_sub(1)?;
         if slot.busy > 0 {
             return None;
         }
-        let settled = Settled { failed: slot.failed, dirty: slot.dirty };
+        let settled = SyncOutcome { failed: slot.failed, dirty: slot.dirty };
         (slot.failed, slot.dirty) = (false, false);
         Some(settled)
     }
     /// Finishes a sync: retries with backoff if a write failed, or requeues the object if it changed in the meantime.
-    pub(super) fn settle(&mut self, key: Key, settled: Settled, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
+    pub(super) fn finish_sync(
+        &mut self,
+        key: Key,
+        settled: SyncOutcome,
+        desk: &ControllerContext<'_>,
+        ctx: &mut Ctx<'_>,
+    ) {
         if settled.failed {
-            self.retry(key, desk, ctx);
+            self.retry_with_backoff(key, desk, ctx);
         } else {
-            self.slot(key).failures = 0;
+            self.item_mut(key).failures = 0;
             if settled.dirty {
                 self.add(key, desk, ctx);
             }
         }
     }
 
-    fn retry(&mut self, key: Key, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
+    fn retry_with_backoff(&mut self, key: Key, desk: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         let of_slices = matches!(key, Key::Endpoints(_)) && Behaviour::of(desk.version).slices_wait_for_their_echo;
-        let first = if of_slices { SLICES_RETRY_FIRST } else { RETRY_FIRST };
-        let slot = self.slot(key);
-        let delay = (first * (1 << slot.failures.min(20))).min(RETRY_MAX);
+        let first = if of_slices { SLICE_RETRY_BASE_DELAY } else { RETRY_BASE_DELAY };
+        let slot = self.item_mut(key);
+        let delay = (first * (1 << slot.failures.min(20))).min(RETRY_MAX_DELAY);
         slot.failures += 1;
-        self.put(key, ctx.now + delay, true, desk, ctx);
+        self.schedule_at(key, ctx.now + delay, true, desk, ctx);
     }
-    fn put(&mut self, key: Key, due: Time, backing_off: bool, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
-        let slot = self.slot(key);
+    fn schedule_at(&mut self, key: Key, due: Time, backing_off: bool, desk: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
+        let slot = self.item_mut(key);
         if due < slot.due {
             (slot.due, slot.backing_off) = (due, backing_off);
             ctx.at(due, Event::Controllers(ControllersEvent::Reconcile { master: desk.master, key }));
         }
     }
-    fn slot(&mut self, key: Key) -> &mut Slot {
+    fn item_mut(&mut self, key: Key) -> &mut ItemState {
         let (queue, index) = match key {
             Key::Deployment(app) => (0, app.index()),
             Key::Endpoints(app) => (1, app.index()),
@@ -195,11 +201,11 @@ impl Workqueue {
         };
         let slots = &mut self.slots[queue];
         if slots.len() <= index {
-            slots.resize(index + 1, IDLE);
+            slots.resize(index + 1, IDLE_ITEM);
         }
         &mut slots[index]
     }
-    fn name(&self, key: Key, desk: &Desk<'_>, ctx: &Ctx<'_>) -> Name {
+    fn rng_name(&self, key: Key, desk: &ControllerContext<'_>, ctx: &Ctx<'_>) -> Name {
         match key {
             Key::Deployment(app) => self.apps[app].part(1),
             Key::Endpoints(app) => self.apps[app].part(2),

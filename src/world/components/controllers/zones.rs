@@ -10,17 +10,17 @@ use crate::base::{Span, Time};
 use crate::world::ids::NodeId;
 
 /// Minimum time between node evictions in a zone: `--node-eviction-rate` of 0.1 nodes per second, with burst 1.
-const EVICTION_GAP: Span = Span::secs(10);
+const EVICTION_INTERVAL: Span = Span::secs(10);
 /// Minimum time between node evictions in a large, partially disrupted zone: `--secondary-node-eviction-rate` of 0.01.
-const SECONDARY_GAP: Span = Span::secs(100);
+const SECONDARY_EVICTION_INTERVAL: Span = Span::secs(100);
 /// `--large-cluster-size-threshold`. A partially disrupted zone with at most this many nodes stops evictions entirely.
-const LARGE_ZONE: u32 = 50;
+const LARGE_ZONE_THRESHOLD: u32 = 50;
 /// Percentage of not Ready nodes at which a zone is partially disrupted: `--unhealthy-zone-threshold` of 0.55.
 const UNHEALTHY_PERCENT: u32 = 55;
 /// A zone is partially disrupted only if more than this many nodes are not Ready. Source: `ComputeZoneState`.
-const UNHEALTHY_NODES: u32 = 2;
+const UNHEALTHY_NODE_THRESHOLD: u32 = 2;
 /// Interval at which the zones' eviction queues are processed. Source: `scheduler.NodeEvictionPeriod`.
-pub(super) const PASS_PERIOD: Span = Span::millis(100);
+pub(super) const EVICTION_PASS_PERIOD: Span = Span::millis(100);
 
 /// A zone's disruption level, based on how many of its nodes are not Ready.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -35,10 +35,10 @@ pub(super) enum ZoneState {
 }
 
 /// Returns the disruption level of a zone with the given numbers of Ready and not Ready nodes.
-pub(super) fn state(ready: u32, not_ready: u32) -> ZoneState {
+pub(super) fn compute_zone_state(ready: u32, not_ready: u32) -> ZoneState {
     if ready == 0 && not_ready > 0 {
         ZoneState::Full
-    } else if not_ready > UNHEALTHY_NODES && not_ready * 100 >= UNHEALTHY_PERCENT * (ready + not_ready) {
+    } else if not_ready > UNHEALTHY_NODE_THRESHOLD && not_ready * 100 >= UNHEALTHY_PERCENT * (ready + not_ready) {
         ZoneState::Partial
     } else {
         ZoneState::Normal
@@ -47,7 +47,7 @@ pub(super) fn state(ready: u32, not_ready: u32) -> ZoneState {
 
 /// A zone's disruption level and rate-limited node eviction queue.
 #[derive(Clone, Debug)]
-pub(super) struct Zone {
+pub(super) struct ZoneEvictions {
     pub(super) state: ZoneState,
     /// Nodes waiting for a NoExecute taint.
     pub(super) queue: VecDeque<NodeId>,
@@ -59,34 +59,34 @@ pub(super) struct Zone {
     pub(super) pass: Time,
 }
 
-impl Zone {
+impl ZoneEvictions {
     /// Creates a healthy zone whose rate limiter has a token available.
-    pub(super) fn new() -> Zone {
-        Zone {
+    pub(super) fn new() -> ZoneEvictions {
+        ZoneEvictions {
             state: ZoneState::Normal,
             queue: VecDeque::new(),
-            gap: Some(EVICTION_GAP),
+            gap: Some(EVICTION_INTERVAL),
             next_free: Time::ZERO,
             pass: Time::NEVER,
         }
     }
     /// Sets the disruption level, and the eviction rate that follows from it for a zone of `size` nodes.
-    pub(super) fn pace(&mut self, state: ZoneState, size: u32, now: Time) {
+    pub(super) fn set_state_and_rate(&mut self, state: ZoneState, size: u32, now: Time) {
         self.state = state;
         let gap = match state {
-            ZoneState::Normal | ZoneState::Full => Some(EVICTION_GAP),
-            ZoneState::Partial if size > LARGE_ZONE => Some(SECONDARY_GAP),
+            ZoneState::Normal | ZoneState::Full => Some(EVICTION_INTERVAL),
+            ZoneState::Partial if size > LARGE_ZONE_THRESHOLD => Some(SECONDARY_EVICTION_INTERVAL),
             ZoneState::Partial => None,
         };
-        self.swap(gap, now);
+        self.swap_limiter(gap, now);
     }
     /// Stops evictions in this zone. Used when all zones are fully disrupted.
-    pub(super) fn halt(&mut self, now: Time) {
+    pub(super) fn stop_evictions(&mut self, now: Time) {
         self.state = ZoneState::Full;
-        self.swap(None, now);
+        self.swap_limiter(None, now);
     }
     /// Replaces the rate limiter. The new one starts with a token only if the old one had one. Source: `SwapLimiter`.
-    fn swap(&mut self, gap: Option<Span>, now: Time) {
+    fn swap_limiter(&mut self, gap: Option<Span>, now: Time) {
         if self.gap == gap {
             return;
         }
@@ -95,12 +95,12 @@ impl Zone {
         self.gap = gap;
     }
     /// Returns when the first queued node can be evicted, or `None` if the queue is empty or evictions are stopped.
-    pub(super) fn next_pass(&self, now: Time) -> Option<Time> {
+    pub(super) fn next_eviction_at(&self, now: Time) -> Option<Time> {
         self.gap?;
         (!self.queue.is_empty()).then(|| now.max(self.next_free))
     }
     /// Removes and returns the first queued node if the rate limiter has a token.
-    pub(super) fn pop(&mut self, now: Time) -> Option<NodeId> {
+    pub(super) fn pop_if_allowed(&mut self, now: Time) -> Option<NodeId> {
         let gap = self.gap?;
         if now < self.next_free {
             return None;
@@ -116,7 +116,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn zone_states_agree_with_a_literal_second_version() {
+    fn zone_states_match_the_reference_implementation() {
         // Reference implementation of `ComputeZoneState`, using the documented threshold as a fraction.
         for ready in 0..80_u32 {
             for not_ready in 0..80_u32 {
@@ -126,35 +126,35 @@ mod tests {
                     () if not_ready > 2 && share >= 0.55 => ZoneState::Partial,
                     () => ZoneState::Normal,
                 };
-                assert_eq!(state(ready, not_ready), want, "{ready} {not_ready}");
+                assert_eq!(compute_zone_state(ready, not_ready), want, "{ready} {not_ready}");
             }
         }
     }
 
     #[test]
-    fn a_normal_zone_lets_one_node_pass_every_ten_seconds() {
-        let mut zone = Zone::new();
+    fn a_healthy_zone_evicts_one_node_every_ten_seconds() {
+        let mut zone = ZoneEvictions::new();
         zone.queue.extend([NodeId(0), NodeId(1)]);
         let now = Time::ZERO + Span::secs(100);
-        assert_eq!(zone.pop(now), Some(NodeId(0)));
-        assert_eq!(zone.pop(now), None);
-        assert_eq!(zone.next_pass(now), Some(now + Span::secs(10)));
-        assert_eq!(zone.pop(now + Span::secs(10)), Some(NodeId(1)));
+        assert_eq!(zone.pop_if_allowed(now), Some(NodeId(0)));
+        assert_eq!(zone.pop_if_allowed(now), None);
+        assert_eq!(zone.next_eviction_at(now), Some(now + Span::secs(10)));
+        assert_eq!(zone.pop_if_allowed(now + Span::secs(10)), Some(NodeId(1)));
     }
 
     #[test]
-    fn a_small_zone_that_is_partly_disturbed_stops_and_a_large_one_slows_down() {
+    fn partial_disruption_stops_evictions_in_a_small_zone_and_slows_a_large_one() {
         let now = Time::ZERO + Span::secs(100);
-        let mut zone = Zone::new();
+        let mut zone = ZoneEvictions::new();
         zone.queue.push_back(NodeId(0));
-        zone.pace(ZoneState::Partial, 50, now);
-        assert_eq!(zone.next_pass(now), None);
-        zone.pace(ZoneState::Normal, 50, now);
-        assert_eq!(zone.next_pass(now), Some(now + Span::secs(10)), "a bucket that was waited for starts empty");
-        let mut large = Zone::new();
+        zone.set_state_and_rate(ZoneState::Partial, 50, now);
+        assert_eq!(zone.next_eviction_at(now), None);
+        zone.set_state_and_rate(ZoneState::Normal, 50, now);
+        assert_eq!(zone.next_eviction_at(now), Some(now + Span::secs(10)), "a bucket that was waited for starts empty");
+        let mut large = ZoneEvictions::new();
         large.queue.extend([NodeId(0), NodeId(1)]);
-        large.pace(ZoneState::Partial, 51, now);
-        assert_eq!(large.pop(now), Some(NodeId(0)));
-        assert_eq!(large.next_pass(now), Some(now + Span::secs(100)));
+        large.set_state_and_rate(ZoneState::Partial, 51, now);
+        assert_eq!(large.pop_if_allowed(now), Some(NodeId(0)));
+        assert_eq!(large.next_eviction_at(now), Some(now + Span::secs(100)));
     }
 }

@@ -2,7 +2,7 @@
 //! `processInternalRaftRequestOnce`; `raft/node.go`, where proposals wait while no leader is known.
 
 use super::log::{Index, Term};
-use super::member::Process;
+use super::member::ProcessState;
 use super::{Etcd, EtcdEvent, EtcdNotice};
 use crate::base::Time;
 use crate::world::ids::RequestId;
@@ -11,7 +11,7 @@ use crate::world::store::ApiError;
 
 /// A client write that is still in flight, or that failed but whose log entry may still be committed.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Waiting {
+pub(super) struct PendingWrite {
     request: RequestId,
     /// The member that received the write from the client.
     origin: u8,
@@ -21,12 +21,12 @@ pub(super) struct Waiting {
     timed: bool,
     /// Whether the write has been reported to the client as failed.
     failed: bool,
-    place: Place,
+    place: WriteProgress,
 }
 
 /// How far a client write has progressed toward the Raft log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Place {
+enum WriteProgress {
     /// The write is waiting at the member that received it, because that member knows of no leader.
     Blocked,
     /// The leader dropped the write, or its entry was overwritten. The member that received it is not notified.
@@ -38,114 +38,116 @@ enum Place {
 impl Etcd {
     /// Receives a client write at `member` and forwards it to the leader. Refuses the write if the member is stopped or
     /// terminating.
-    pub(super) fn accept(&mut self, member: usize, request: RequestId, ctx: &mut Ctx<'_>) {
-        if self.members.get(member).is_none_or(|me| me.process != Process::Up) {
+    pub(super) fn accept_write(&mut self, member: usize, request: RequestId, ctx: &mut Ctx<'_>) {
+        if self.members.get(member).is_none_or(|me| me.process != ProcessState::Up) {
             return ctx.notify(Notice::Etcd(EtcdNotice::Stored(request, Err(ApiError::Refused))));
         }
         let deadline = ctx.now + self.settings.request_timeout();
-        let place = Place::Blocked;
+        let place = WriteProgress::Blocked;
         let origin = member as u8;
-        self.waiting.push(Waiting { request, origin, deadline, timed: false, failed: false, place });
-        self.send_on(self.waiting.len() - 1, ctx);
+        self.waiting.push(PendingWrite { request, origin, deadline, timed: false, failed: false, place });
+        self.forward_to_leader(self.waiting.len() - 1, ctx);
     }
 
     /// Forwards the writes that were waiting at `member`, now that it knows of a leader.
-    pub(super) fn place_blocked(&mut self, member: usize, ctx: &mut Ctx<'_>) {
+    pub(super) fn forward_blocked_writes(&mut self, member: usize, ctx: &mut Ctx<'_>) {
         for which in 0..self.waiting.len() {
             let waiting = &self.waiting[which];
-            if usize::from(waiting.origin) == member && waiting.place == Place::Blocked && !waiting.failed {
-                self.send_on(which, ctx);
+            if usize::from(waiting.origin) == member && waiting.place == WriteProgress::Blocked && !waiting.failed {
+                self.forward_to_leader(which, ctx);
             }
         }
     }
 
     /// Forwards the write `waiting[which]` to its member's known leader, and schedules its timeout unless it will
     /// commit in time.
-    fn send_on(&mut self, which: usize, ctx: &mut Ctx<'_>) {
+    fn forward_to_leader(&mut self, which: usize, ctx: &mut Ctx<'_>) {
         let origin = usize::from(self.waiting[which].origin);
         let place = match self.members[origin].lead.map(usize::from) {
-            None => Place::Blocked,
-            Some(lead) if self.takes_proposals(lead, origin) => {
-                let (index, term) = self.append(lead, origin, ctx);
-                self.placed(self.waiting[which].request, (index, term));
-                Place::Entry(index, term)
+            None => WriteProgress::Blocked,
+            Some(lead) if self.accepts_proposals(lead, origin) => {
+                let (index, term) = self.append_proposal(lead, origin, ctx);
+                self.record_change_entry(self.waiting[which].request, (index, term));
+                WriteProgress::Entry(index, term)
             }
-            Some(_) => Place::Lost,
+            Some(_) => WriteProgress::Lost,
         };
         self.waiting[which].place = place;
         let in_time = match (place, self.members[origin].lead) {
-            (Place::Entry(index, _), Some(lead)) => self.commits_by(lead.into(), index, self.waiting[which].deadline),
-            (Place::Blocked | Place::Lost | Place::Entry(..), _) => false,
+            (WriteProgress::Entry(index, _), Some(lead)) => {
+                self.commits_by(lead.into(), index, self.waiting[which].deadline)
+            }
+            (WriteProgress::Blocked | WriteProgress::Lost | WriteProgress::Entry(..), _) => false,
         };
         if self.eager || !in_time {
-            self.time(which, ctx);
+            self.schedule_write_timeout(which, ctx);
         }
     }
 
     /// Returns whether the member has any in-flight client writes.
-    pub(super) fn has_requests(&self, member: usize) -> bool {
+    pub(super) fn has_pending_writes(&self, member: usize) -> bool {
         self.waiting.iter().any(|waiting| usize::from(waiting.origin) == member && !waiting.failed)
     }
 
-    fn takes_proposals(&self, lead: usize, origin: usize) -> bool {
+    fn accepts_proposals(&self, lead: usize, origin: usize) -> bool {
         let Some(leading) = &self.members[lead].leading else { return false };
         let same_term = self.members[lead].hard.term == self.members[origin].hard.term;
-        leading.transfer.is_none() && same_term && self.connected(lead, origin)
+        leading.transfer.is_none() && same_term && self.are_connected(lead, origin)
     }
 
-    fn time(&mut self, which: usize, ctx: &mut Ctx<'_>) {
-        let Waiting { request, deadline, timed, failed, .. } = self.waiting[which];
+    fn schedule_write_timeout(&mut self, which: usize, ctx: &mut Ctx<'_>) {
+        let PendingWrite { request, deadline, timed, failed, .. } = self.waiting[which];
         if !timed && !failed {
             self.waiting[which].timed = true;
-            self.push_at(deadline, EtcdEvent::Expired { request }, ctx);
+            self.schedule_at(deadline, EtcdEvent::Expired { request }, ctx);
         }
     }
 
     /// Schedules the timeout of every pending write. Called after a disruption, when no write is certain to commit in
     /// time.
-    pub(super) fn time_waiting(&mut self, ctx: &mut Ctx<'_>) {
+    pub(super) fn schedule_all_write_timeouts(&mut self, ctx: &mut Ctx<'_>) {
         for which in 0..self.waiting.len() {
-            self.time(which, ctx);
+            self.schedule_write_timeout(which, ctx);
         }
     }
 
     /// Reports a timed-out write as failed. Its log entry may still be committed later.
-    pub(super) fn expired(&mut self, request: RequestId, ctx: &mut Ctx<'_>) {
-        let due = |w: &Waiting| w.request == request && !w.failed && w.timed && w.deadline == ctx.now;
+    pub(super) fn on_write_timeout(&mut self, request: RequestId, ctx: &mut Ctx<'_>) {
+        let due = |w: &PendingWrite| w.request == request && !w.failed && w.timed && w.deadline == ctx.now;
         let Some(which) = self.waiting.iter().position(due) else { return };
         ctx.notify(Notice::Etcd(EtcdNotice::Stored(request, Err(ApiError::Unavailable))));
-        self.fail(which);
-        self.waiting.retain(|w| !w.failed || matches!(w.place, Place::Entry(..)));
+        self.mark_write_failed(which);
+        self.waiting.retain(|w| !w.failed || matches!(w.place, WriteProgress::Entry(..)));
     }
 
-    fn fail(&mut self, which: usize) {
+    fn mark_write_failed(&mut self, which: usize) {
         self.waiting[which].failed = true;
-        self.given_up(self.waiting[which].request);
+        self.clear_failed_change(self.waiting[which].request);
     }
 
     /// Fails all of a member's in-flight writes with a connection reset.
-    pub(super) fn reset_clients(&mut self, member: usize, ctx: &mut Ctx<'_>) {
+    pub(super) fn reset_client_connections(&mut self, member: usize, ctx: &mut Ctx<'_>) {
         for which in 0..self.waiting.len() {
-            let Waiting { request, origin, failed, .. } = self.waiting[which];
+            let PendingWrite { request, origin, failed, .. } = self.waiting[which];
             if usize::from(origin) == member && !failed {
                 ctx.notify(Notice::Etcd(EtcdNotice::Stored(request, Err(ApiError::Reset))));
-                self.fail(which);
+                self.mark_write_failed(which);
             }
         }
-        self.waiting.retain(|w| !w.failed || matches!(w.place, Place::Entry(..)));
+        self.waiting.retain(|w| !w.failed || matches!(w.place, WriteProgress::Entry(..)));
     }
 
     /// Completes the pending writes up to the commit index `upto`. Writes found in the leader's log are reported as
     /// stored, in log order; writes whose entries were overwritten are marked as lost.
-    pub(super) fn store(&mut self, leader: usize, upto: Index, ctx: &mut Ctx<'_>) {
+    pub(super) fn complete_writes(&mut self, leader: usize, upto: Index, ctx: &mut Ctx<'_>) {
         let mut stored = std::mem::take(&mut self.stored);
         let log = &self.members[leader].log;
         for waiting in &mut self.waiting {
-            let Place::Entry(index, term) = waiting.place else { continue };
+            let WriteProgress::Entry(index, term) = waiting.place else { continue };
             if index > upto {
                 continue;
             }
-            waiting.place = Place::Lost;
+            waiting.place = WriteProgress::Lost;
             if log.term_at(index) == Some(term) {
                 stored.push((index, term, waiting.request, waiting.failed));
                 waiting.failed = true;
@@ -156,11 +158,11 @@ impl Etcd {
             if failed {
                 ctx.notify(Notice::Etcd(EtcdNotice::StoredLate(request)));
             } else {
-                self.history.acknowledge(index, term);
+                self.history.record_ack(index, term);
                 ctx.notify(Notice::Etcd(EtcdNotice::Stored(request, Ok(()))));
             }
         }
         self.stored = stored;
-        self.waiting.retain(|w| !w.failed || matches!(w.place, Place::Entry(..)));
+        self.waiting.retain(|w| !w.failed || matches!(w.place, WriteProgress::Entry(..)));
     }
 }

@@ -1,42 +1,42 @@
 //! etcd timing settings, and sampling of network and disk delays.
 
 use crate::base::{Name, Span};
-use crate::engine::dist::Prepared;
+use crate::engine::dist::PreparedDist;
 use crate::world::messages::effects::Ctx;
 use crate::world::purpose::Purpose;
 use crate::world::spec::EtcdSpec;
 
 /// The fixed part of etcd's request timeout, which is 5 s plus two election timeouts. Source: etcd
 /// `server/config/config.go`, `ReqTimeout`.
-pub(super) const REQUEST_BASE: Span = Span::secs(5);
+pub(super) const REQUEST_TIMEOUT_BASE: Span = Span::secs(5);
 /// The fixed part of the time that a terminating member waits for client streams, such as API server watches, to close.
 /// Source: etcd `server/embed/etcd.go`, `Close` and `stopServers`, which use the request timeout.
-pub(super) const DRAIN_BASE: Span = REQUEST_BASE;
+pub(super) const DRAIN_TIMEOUT_BASE: Span = REQUEST_TIMEOUT_BASE;
 /// Interval at which a leader polls whether its leadership transfer has completed. Source: etcd `server.go`,
 /// `MoveLeader`.
-pub(super) const HANDOVER_POLL: Span = Span::millis(100);
+pub(super) const TRANSFER_POLL_INTERVAL: Span = Span::millis(100);
 /// Time from the end of the leadership transfer until the process exits. Closing peer connections and the backend takes
 /// up to 1 s; this is our estimate of the typical case. Source: etcd `server/embed/etcd.go`, `Close`.
-pub(super) const PEER_CLOSE: Span = Span::millis(500);
+pub(super) const PEER_CLOSE_TIME: Span = Span::millis(500);
 /// Interval at which a newly started member polls for two active peers, after which it shortens its first election
 /// timeout. Source: etcd `server.go`, `adjustTicks`.
-pub(super) const ADVANCE_POLL: Span = Span::millis(50);
+pub(super) const PEER_POLL_INTERVAL: Span = Span::millis(50);
 /// How long a newly started member polls for active peers before it gives up shortening its first election timeout.
 /// Source: etcd `rafthttp/peer.go`, `ConnReadTimeout`.
-pub(super) const ADVANCE_LIMIT: Span = Span::secs(5);
+pub(super) const PEER_POLL_TIMEOUT: Span = Span::secs(5);
 /// A follower that is more than this many entries behind receives a snapshot. Source: etcd `embed/config.go`,
 /// `DefaultSnapshotCatchUpEntries`.
-pub(super) const CATCH_UP_ENTRIES: u64 = 5_000;
+pub(super) const SNAPSHOT_CATCH_UP_ENTRIES: u64 = 5_000;
 /// Time to transfer and load a snapshot: 100 MiB at 100 MiB/s, once over the network and once to disk. Our estimate for
 /// a small cluster.
-pub(super) const SNAPSHOT: Span = Span::secs(2);
+pub(super) const SNAPSHOT_TRANSFER_TIME: Span = Span::secs(2);
 /// Time to transfer and write one log entry during catch-up: about 2 KiB at 100 MiB/s. Our estimate.
 pub(super) const CATCH_UP_PER_ENTRY: Span = Span::micros(20);
 
 /// The kind of message whose network delay is sampled. It is part of the random key, so different kinds get independent
 /// delays.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Leg {
+pub(super) enum MessageKind {
     /// A proposal forwarded to the leader. Its delay is keyed by log index.
     Forward,
     /// A log entry sent to a follower. Its delay is keyed by log index.
@@ -61,7 +61,7 @@ pub(super) enum Leg {
 
 /// The kind of disk write whose fsync latency is sampled. It is part of the random key.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Disk {
+pub(super) enum DiskWriteKind {
     /// A write of one log entry. Its latency is keyed by log index.
     Entry,
     /// A write of the term and vote. Its latency is keyed by term.
@@ -71,55 +71,55 @@ pub(super) enum Disk {
 }
 
 /// Number of consecutive log entries whose delays are sampled in one batch.
-const AHEAD: usize = 8;
+const DELAY_BATCH_SIZE: usize = 8;
 
 /// Cached replication delays to one member for a batch of consecutive log entries. Each sample depends only on its key,
 /// so sampling early does not change results.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Ahead {
+pub(super) struct DelayBatch {
     /// The leader and first log index of the cached batch, or `None` if the cache is empty.
     of: Option<(usize, u64)>,
-    there: [Span; AHEAD],
-    fsync: [Span; AHEAD],
-    back: [Span; AHEAD],
+    there: [Span; DELAY_BATCH_SIZE],
+    fsync: [Span; DELAY_BATCH_SIZE],
+    back: [Span; DELAY_BATCH_SIZE],
 }
 
 /// Timing and election settings shared by all etcd members.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Settings {
+pub(super) struct EtcdSettings {
     /// The duration of one Raft tick (`--heartbeat-interval`).
     pub(super) tick: Span,
     /// The election timeout in ticks. Each member's randomized timeout is in `election..2 * election`.
     pub(super) election: u32,
     /// The value of `--pre-vote`, or `None` to use the etcd version's default.
     pub(super) pre_vote: Option<bool>,
-    fsync: Prepared,
-    fsync_busy: Option<Prepared>,
-    network: Prepared,
+    fsync: PreparedDist,
+    fsync_busy: Option<PreparedDist>,
+    network: PreparedDist,
 }
 
-impl Settings {
-    pub(super) fn new(spec: &EtcdSpec, ctx: &Ctx<'_>) -> Settings {
+impl EtcdSettings {
+    pub(super) fn new(spec: &EtcdSpec, ctx: &Ctx<'_>) -> EtcdSettings {
         let tick = spec.heartbeat.max(Span::nanos(1));
         let election = (spec.election.as_nanos() / tick.as_nanos()).clamp(1, u64::from(u16::MAX)) as u32;
-        Settings {
+        EtcdSettings {
             tick,
             election,
             pre_vote: spec.pre_vote,
             fsync: spec.fsync.into(),
-            fsync_busy: spec.fsync_busy.map(Prepared::from),
+            fsync_busy: spec.fsync_busy.map(PreparedDist::from),
             network: ctx.spec.timings.network.into(),
         }
     }
 
     /// Returns how long a member waits for a write to commit before failing it. Source: etcd `ReqTimeout`.
     pub(super) fn request_timeout(&self) -> Span {
-        REQUEST_BASE + self.ticks(2 * self.election)
+        REQUEST_TIMEOUT_BASE + self.ticks(2 * self.election)
     }
 
     /// Returns the longest time that a terminating member waits for its clients to disconnect.
-    pub(super) fn drain(&self) -> Span {
-        DRAIN_BASE + self.ticks(2 * self.election)
+    pub(super) fn drain_timeout(&self) -> Span {
+        DRAIN_TIMEOUT_BASE + self.ticks(2 * self.election)
     }
 
     pub(super) fn ticks(&self, n: u32) -> Span {
@@ -127,20 +127,20 @@ impl Settings {
     }
 
     /// Samples the one-way network delay of a message between two members. Zero if `from == to`.
-    pub(super) fn wire(&self, ctx: &Ctx<'_>, from: usize, to: usize, leg: Leg, ordinal: u64) -> Span {
+    pub(super) fn network_delay(&self, ctx: &Ctx<'_>, from: usize, to: usize, leg: MessageKind, ordinal: u64) -> Span {
         if from == to {
             return Span::ZERO;
         }
-        self.network.sample(&mut ctx.draw(Purpose::Network, leg_name(from, to, leg), ordinal))
+        self.network.sample(&mut ctx.draw(Purpose::Network, message_rng_name(from, to, leg), ordinal))
     }
 
     /// Samples the fsync latency of a write. Uses the `fsync_busy` distribution, if set, while a container runtime is
     /// using the same disk.
-    pub(super) fn fsync(&self, ctx: &Ctx<'_>, member: usize, disk: Disk, ordinal: u64) -> Span {
+    pub(super) fn fsync_delay(&self, ctx: &Ctx<'_>, member: usize, disk: DiskWriteKind, ordinal: u64) -> Span {
         let busy = self.fsync_busy.as_ref().filter(|_| ctx.runtimes.work(ctx.now));
         busy.unwrap_or(&self.fsync).sample(&mut ctx.draw(
             Purpose::Fsync,
-            member_name(member).part(disk as u64),
+            member_rng_name(member).part(disk as u64),
             ordinal,
         ))
     }
@@ -148,54 +148,58 @@ impl Settings {
     /// Returns the three delays of replicating entry `index` to member `to`: delivery, fsync and acknowledgement.
     /// Refills the cache `ahead` when needed.
     #[inline]
-    pub(super) fn entry(
+    pub(super) fn replication_delays(
         &self,
         ctx: &Ctx<'_>,
         (leader, to): (usize, usize),
         index: u64,
-        ahead: &mut Ahead,
+        ahead: &mut DelayBatch,
     ) -> [Span; 3] {
-        let place = (index % AHEAD as u64) as usize;
+        let place = (index % DELAY_BATCH_SIZE as u64) as usize;
         let first = index - place as u64;
         if ahead.of != Some((leader, first)) {
-            *ahead = self.ahead(ctx, (leader, to), first);
+            *ahead = self.sample_delay_batch(ctx, (leader, to), first);
         }
-        let fsync =
-            if self.fsync_busy.is_some() { self.fsync(ctx, to, Disk::Entry, index) } else { ahead.fsync[place] };
+        let fsync = if self.fsync_busy.is_some() {
+            self.fsync_delay(ctx, to, DiskWriteKind::Entry, index)
+        } else {
+            ahead.fsync[place]
+        };
         [ahead.there[place], fsync, ahead.back[place]]
     }
 
     #[inline(never)]
-    fn ahead(&self, ctx: &Ctx<'_>, (leader, to): (usize, usize), first: u64) -> Ahead {
-        let drawn = |of: &Prepared, purpose, name| of.samples(|place| ctx.draw(purpose, name, first + place as u64));
+    fn sample_delay_batch(&self, ctx: &Ctx<'_>, (leader, to): (usize, usize), first: u64) -> DelayBatch {
+        let drawn =
+            |of: &PreparedDist, purpose, name| of.samples(|place| ctx.draw(purpose, name, first + place as u64));
         let wire = |from, to, leg| match from == to {
-            true => [Span::ZERO; AHEAD],
-            false => drawn(&self.network, Purpose::Network, leg_name(from, to, leg)),
+            true => [Span::ZERO; DELAY_BATCH_SIZE],
+            false => drawn(&self.network, Purpose::Network, message_rng_name(from, to, leg)),
         };
-        Ahead {
+        DelayBatch {
             of: Some((leader, first)),
-            there: wire(leader, to, Leg::Append),
-            fsync: drawn(&self.fsync, Purpose::Fsync, member_name(to).part(Disk::Entry as u64)),
-            back: wire(to, leader, Leg::Ack),
+            there: wire(leader, to, MessageKind::Append),
+            fsync: drawn(&self.fsync, Purpose::Fsync, member_rng_name(to).part(DiskWriteKind::Entry as u64)),
+            back: wire(to, leader, MessageKind::Ack),
         }
     }
 
     /// Samples a randomized election timeout in ticks, uniformly from `election..2 * election`. Source: etcd `raft.go`,
     /// `resetRandomizedElectionTimeout`.
-    pub(super) fn patience(&self, ctx: &Ctx<'_>, member: usize, ordinal: u64) -> u32 {
-        let mut draw = ctx.draw(Purpose::ElectionTimeout, member_name(member), ordinal);
+    pub(super) fn sample_election_ticks(&self, ctx: &Ctx<'_>, member: usize, ordinal: u64) -> u32 {
+        let mut draw = ctx.draw(Purpose::ElectionTimeout, member_rng_name(member), ordinal);
         self.election + draw.below(u64::from(self.election)) as u32
     }
 }
 
-fn leg_name(from: usize, to: usize, leg: Leg) -> Name {
-    member_name(from).part(to as u64).part(leg as u64)
+fn message_rng_name(from: usize, to: usize, leg: MessageKind) -> Name {
+    member_rng_name(from).part(to as u64).part(leg as u64)
 }
 
 /// Returns the stable name that keys a member's random samples.
-pub(super) fn member_name(member: usize) -> Name {
-    const GROUP: Name = Name::new("etcd");
-    GROUP.part(member as u64)
+pub(super) fn member_rng_name(member: usize) -> Name {
+    const ETCD_RNG_NAME: Name = Name::new("etcd");
+    ETCD_RNG_NAME.part(member as u64)
 }
 
 #[cfg(test)]
@@ -203,10 +207,10 @@ mod tests {
     use super::*;
     use crate::base::Time;
     use crate::engine::Dist;
-    use crate::world::testkit::{FakeCluster, ms, small_spec};
+    use crate::world::testkit::{FakeCluster, fixed_ms, small_spec};
 
     #[test]
-    fn an_fsync_is_slow_exactly_while_a_runtime_on_its_disk_is_at_work() {
+    fn fsync_is_slow_only_while_a_container_runtime_uses_the_same_disk() {
         let fsyncs = |busy: Option<Dist>| {
             let mut spec = small_spec();
             spec.control_plane.etcd.fsync_busy = busy;
@@ -217,16 +221,16 @@ mod tests {
                 fake.now = Time::from_nanos(now);
                 let etcd = fake.spec.control_plane.etcd.clone();
                 let ctx = fake.ctx();
-                Settings::new(&etcd, &ctx).fsync(&ctx, 0, Disk::Entry, now)
+                EtcdSettings::new(&etcd, &ctx).fsync_delay(&ctx, 0, DiskWriteKind::Entry, now)
             })
         };
         let (idle, busy) = (Span::millis(3), Span::millis(80));
-        assert_eq!(fsyncs(Some(ms(80))), [busy, busy, idle, idle]);
+        assert_eq!(fsyncs(Some(fixed_ms(80))), [busy, busy, idle, idle]);
         assert_eq!(fsyncs(None), [idle; 4], "disks of their own");
     }
 
     #[test]
-    fn members_on_a_busy_disk_draw_each_for_itself() {
+    fn members_on_a_busy_disk_sample_fsync_delays_independently() {
         let mut spec = small_spec();
         spec.control_plane.etcd.fsync_busy = Some(Dist::Uniform { low: Span::millis(30), high: Span::millis(150) });
         let mut fake = FakeCluster::new(spec, 1);
@@ -234,7 +238,8 @@ mod tests {
         fake.runtimes.set(node, Time::from_nanos(5));
         let etcd = fake.spec.control_plane.etcd.clone();
         let ctx = fake.ctx();
-        let [one, other] = [0, 1].map(|member| Settings::new(&etcd, &ctx).fsync(&ctx, member, Disk::Entry, 7));
+        let [one, other] =
+            [0, 1].map(|member| EtcdSettings::new(&etcd, &ctx).fsync_delay(&ctx, member, DiskWriteKind::Entry, 7));
         assert!(one != other && one.min(other) >= Span::millis(30), "{one} {other}");
     }
 }

@@ -1,7 +1,7 @@
 //! etcd faults other than crashes: slow disks, partial network partitions and data corruption.
 
 use super::Etcd;
-use super::contact::End;
+use super::contact::StreamEnd;
 use crate::base::{Span, Version};
 use crate::world::ids::MasterId;
 use crate::world::messages::effects::Ctx;
@@ -46,48 +46,48 @@ impl Etcd {
     pub fn set_slow_disk(&mut self, member: MasterId, fsync: Span, ctx: &mut Ctx<'_>) {
         let Some(me) = self.members.get_mut(member.0 as usize) else { return };
         me.stall = fsync;
-        self.settle(ctx);
-        if self.members[member.0 as usize].leads() {
-            self.arm_leader(member.0 as usize, ctx);
+        self.replay_isolated_timeouts(ctx);
+        if self.members[member.0 as usize].is_leader() {
+            self.reschedule_leader_timers(member.0 as usize, ctx);
         }
         // In-flight writes may no longer commit before their deadlines, so schedule their timeouts.
-        self.time_waiting(ctx);
-        self.announce(ctx);
+        self.schedule_all_write_timeouts(ctx);
+        self.report_status_changes(ctx);
     }
 
     /// Cuts the network path between the member and the current leader; both can still reach the other members. If the
     /// member is the leader, or there is no leader, cuts the path to the next connected member instead.
     pub fn cut_from_leader(&mut self, member: MasterId, ctx: &mut Ctx<'_>) {
-        self.settle(ctx);
+        self.replay_isolated_timeouts(ctx);
         let (me, all) = (member.0 as usize, self.members.len());
         let other = match self.shown.leader {
             Some((leader, _)) if usize::from(leader) != me => Some(usize::from(leader)),
-            _ => (1..all).map(|step| (me + step) % all).find(|other| self.connected(me, *other)),
+            _ => (1..all).map(|step| (me + step) % all).find(|other| self.are_connected(me, *other)),
         };
         if let Some(other) = other.filter(|_| me < all) {
-            self.close(other, me, End::Cut, ctx);
-            self.close(me, other, End::Cut, ctx);
+            self.close_stream(other, me, StreamEnd::Cut, ctx);
+            self.close_stream(me, other, StreamEnd::Cut, ctx);
             self.cuts.push((me as u8, other as u8));
-            self.time_waiting(ctx);
-            self.look_around(ctx);
+            self.schedule_all_write_timeouts(ctx);
+            self.refresh_connectivity(ctx);
         }
-        self.announce(ctx);
+        self.report_status_changes(ctx);
     }
 
     /// Restores every network path that `cut_from_leader` cut for this member.
     pub fn mend_paths(&mut self, member: MasterId, ctx: &mut Ctx<'_>) {
-        self.settle(ctx);
+        self.replay_isolated_timeouts(ctx);
         let me = member.0 as usize;
         self.cuts.retain(|(one, _)| usize::from(*one) != me);
         if me < self.members.len() {
-            self.open_all(me, ctx);
-            self.look_around(ctx);
+            self.open_streams_of(me, ctx);
+            self.refresh_connectivity(ctx);
         }
-        self.announce(ctx);
+        self.report_status_changes(ctx);
     }
 
     /// Returns whether there is a working network path between two members' nodes.
-    pub(super) fn linked_to(&self, a: usize, b: usize) -> bool {
+    pub(super) fn has_network_path(&self, a: usize, b: usize) -> bool {
         let cut = |&(one, other): &(u8, u8)| {
             let pair = (usize::from(one), usize::from(other));
             pair == (a, b) || pair == (b, a)
@@ -113,13 +113,13 @@ impl Etcd {
 
     /// Returns how many times the member's process has started, or `None` if corrupt data is preventing it from
     /// starting.
-    pub(crate) fn sound_starts(&self, member: MasterId) -> Option<u32> {
+    pub(crate) fn start_count_if_intact(&self, member: MasterId) -> Option<u32> {
         self.members.get(member.0 as usize).filter(|me| me.kept_down.is_none()).map(|me| me.starts)
     }
 
     /// Returns whether corrupt data prevents the member from starting. If so, records a trace event and saves `version`
     /// for a start after the repair.
-    pub(super) fn finds_corrupt(&mut self, member: usize, version: Version, ctx: &mut Ctx<'_>) -> bool {
+    pub(super) fn detect_corruption(&mut self, member: usize, version: Version, ctx: &mut Ctx<'_>) -> bool {
         if !self.members[member].corrupt {
             return false;
         }
@@ -129,7 +129,7 @@ impl Etcd {
     }
 
     /// Cancels the start that would follow a repair of the member's corrupt data.
-    pub(super) fn let_go(&mut self, member: MasterId) {
+    pub(super) fn cancel_start_after_repair(&mut self, member: MasterId) {
         if let Some(me) = self.members.get_mut(member.0 as usize) {
             me.kept_down = None;
         }

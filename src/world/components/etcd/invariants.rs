@@ -2,13 +2,13 @@
 //! an Understandable Consensus Algorithm", figure 3; etcd `raft/tla`.
 
 use super::Etcd;
-use super::log::{Index, Log, Term};
-use super::membership::Set;
+use super::log::{Index, RaftLog, Term};
+use super::membership::MemberSet;
 use crate::base::Time;
 
 /// Number of past terms for which votes are kept to detect double voting. This is ample, because a candidate waits only
 /// one election timeout for votes.
-const TERMS_REMEMBERED: Term = 64;
+const VOTE_HISTORY_TERMS: Term = 64;
 
 /// A violation of a Raft safety property. It always indicates a bug in the simulator, never in the upgrade plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -95,22 +95,22 @@ pub enum Broken {
 
 /// The record of past leaders, votes and commits that the Raft safety checks need.
 #[derive(Clone, Debug)]
-pub(super) struct History {
+pub(super) struct SafetyHistory {
     leaders: Vec<(Term, u8)>,
     votes: Vec<(Term, u8, u8)>,
-    committed: Log,
+    committed: RaftLog,
     /// The voting members at the time of the last commit.
-    pub(super) electorate: Set,
+    pub(super) electorate: MemberSet,
     acknowledged: Option<(Index, Term)>,
     broken: Option<Broken>,
 }
 
-impl History {
-    pub(super) fn begin(leader: usize, electorate: Set, now: Time) -> History {
-        let mut committed = Log::default();
+impl SafetyHistory {
+    pub(super) fn initial(leader: usize, electorate: MemberSet, now: Time) -> SafetyHistory {
+        let mut committed = RaftLog::default();
         committed.append(1, now, now);
-        committed.forget_writes();
-        History {
+        committed.clear_write_times();
+        SafetyHistory {
             leaders: vec![(1, leader as u8)],
             votes: Vec::new(),
             committed,
@@ -121,15 +121,22 @@ impl History {
     }
 
     /// Creates the history of a cluster that was restored from a snapshot.
-    pub(super) fn restored(term: Term, electorate: Set, now: Time) -> History {
-        let mut committed = Log::default();
+    pub(super) fn after_restore(term: Term, electorate: MemberSet, now: Time) -> SafetyHistory {
+        let mut committed = RaftLog::default();
         committed.append(term, now, now);
-        committed.forget_writes();
-        History { leaders: Vec::new(), votes: Vec::new(), committed, electorate, acknowledged: None, broken: None }
+        committed.clear_write_times();
+        SafetyHistory {
+            leaders: Vec::new(),
+            votes: Vec::new(),
+            committed,
+            electorate,
+            acknowledged: None,
+            broken: None,
+        }
     }
 
     /// Records that `member` won the election for `term`, and checks that no other member did.
-    pub(super) fn lead(&mut self, member: usize, term: Term) {
+    pub(super) fn record_leader(&mut self, member: usize, term: Term) {
         if self.leaders.iter().any(|(t, m)| *t == term && usize::from(*m) != member) {
             self.broken.get_or_insert(Broken::ElectionSafety { term });
         }
@@ -137,36 +144,36 @@ impl History {
     }
 
     /// Records a vote that reached its candidate, and checks that the voter has not voted for another in this term.
-    pub(super) fn vote(&mut self, voter: usize, term: Term, candidate: usize) {
+    pub(super) fn record_vote(&mut self, voter: usize, term: Term, candidate: usize) {
         let twice = |(t, v, c): &(Term, u8, u8)| *t == term && usize::from(*v) == voter && usize::from(*c) != candidate;
         if self.votes.iter().any(twice) {
             self.broken.get_or_insert(Broken::OneVotePerTerm { member: voter as u32, term });
         }
-        self.votes.retain(|(t, _, _)| t + TERMS_REMEMBERED > term);
+        self.votes.retain(|(t, _, _)| t + VOTE_HISTORY_TERMS > term);
         self.votes.push((term, voter as u8, candidate as u8));
     }
 
     /// Records that the leader of term `own` committed `log` up to `upto`, and checks this against earlier commits.
-    pub(super) fn commit(&mut self, leader: usize, log: &Log, upto: Index, own: Term, now: Time) {
+    pub(super) fn record_commit(&mut self, leader: usize, log: &RaftLog, upto: Index, own: Term, now: Time) {
         if let Some(term) = log.term_at(upto).filter(|term| *term != own) {
             self.broken.get_or_insert(Broken::CommitOfOwnTerm { member: leader as u32, index: upto, term });
         }
-        if self.committed.goes_on(log, upto) {
+        if self.committed.extend_in_same_term(log, upto) {
             return;
         }
-        let same = self.committed.common(log);
-        if same < self.committed.last() {
+        let same = self.committed.common_prefix_end(log);
+        if same < self.committed.last_index() {
             self.broken.get_or_insert(Broken::LeaderCompleteness { member: leader as u32, index: same + 1 });
         }
-        if upto < self.committed.last() {
+        if upto < self.committed.last_index() {
             self.broken.get_or_insert(Broken::CommitMonotone { index: upto });
         }
-        self.committed.adopt(log, upto, now, now);
-        self.committed.forget_writes();
+        self.committed.copy_from(log, upto, now, now);
+        self.committed.clear_write_times();
     }
 
     /// Records that a write was acknowledged to its client, and checks that acknowledged indices increase.
-    pub(super) fn acknowledge(&mut self, index: Index, term: Term) {
+    pub(super) fn record_ack(&mut self, index: Index, term: Term) {
         if self.acknowledged.is_some_and(|(before, _)| before >= index) {
             self.broken.get_or_insert(Broken::CommitMonotone { index });
         }
@@ -176,14 +183,14 @@ impl History {
 
 impl Etcd {
     /// Checks that each leader's log still contains its previous last entry, and records the current last entry.
-    pub(super) fn watch_leaders(&mut self, now: Time) {
+    pub(super) fn check_leader_append_only(&mut self, now: Time) {
         for (member, me) in self.members.iter_mut().enumerate() {
             let Some(leading) = &mut me.leading else { continue };
             let (term, index) = leading.kept;
             if me.log.term_at(index) != Some(term) {
                 self.history.broken.get_or_insert(Broken::LeaderAppendOnly { member: member as u32, index });
             }
-            leading.kept = me.log.tip(now);
+            leading.kept = me.log.last_term_and_index(now);
         }
     }
 
@@ -197,7 +204,7 @@ impl Etcd {
         if self.lost {
             return Ok(());
         }
-        self.check_logs()?;
+        self.check_log_safety()?;
         let committed = &self.history.committed;
         if let Some((index, term)) = self.history.acknowledged
             && committed.term_at(index) != Some(term)
@@ -205,27 +212,27 @@ impl Etcd {
             return Err(Broken::AcknowledgedIsStored { index });
         }
         for (member, me) in self.members.iter().enumerate() {
-            let same = me.log.common(committed);
-            if me.committed(self.now) > same {
+            let same = me.log.common_prefix_end(committed);
+            if me.commit_index(self.now) > same {
                 return Err(Broken::StateMachineSafety { member: member as u32, index: same + 1 });
             }
         }
-        let leaders = (0..self.members.len()).filter(|member| self.members[*member].leads());
+        let leaders = (0..self.members.len()).filter(|member| self.members[*member].is_leader());
         if let Some(newest) = leaders.max_by_key(|member| self.members[*member].hard.term) {
             let me = &self.members[newest];
-            let same = me.log.common(committed);
-            let committed_before = committed.term_at(committed.last()).is_some_and(|term| term <= me.hard.term);
-            if committed_before && same < committed.last() {
+            let same = me.log.common_prefix_end(committed);
+            let committed_before = committed.term_at(committed.last_index()).is_some_and(|term| term <= me.hard.term);
+            if committed_before && same < committed.last_index() {
                 return Err(Broken::LeaderCompleteness { member: newest as u32, index: same + 1 });
             }
         }
-        self.check_disks()
+        self.check_commit_durability()
     }
 
-    fn check_logs(&self) -> Result<(), Broken> {
+    fn check_log_safety(&self) -> Result<(), Broken> {
         for (one, mine) in self.members.iter().enumerate() {
             for (other, theirs) in self.members.iter().enumerate().skip(one + 1) {
-                if let Some(index) = mine.log.contradiction(&theirs.log) {
+                if let Some(index) = mine.log.find_log_mismatch(&theirs.log) {
                     return Err(Broken::LogMatching { one: one as u32, other: other as u32, index });
                 }
             }
@@ -233,10 +240,10 @@ impl Etcd {
         Ok(())
     }
 
-    fn check_disks(&self) -> Result<(), Broken> {
+    fn check_commit_durability(&self) -> Result<(), Broken> {
         let committed = &self.history.committed;
-        let index = committed.last();
-        let holds = |log: &Log| log.common(committed).min(log.durable(self.now)) >= index;
+        let index = committed.last_index();
+        let holds = |log: &RaftLog| log.common_prefix_end(committed).min(log.durable_index(self.now)) >= index;
         let voters = self.history.electorate;
         let voting = self.members.iter().enumerate().filter(|(member, _)| voters & (1 << member) != 0);
         let disks = voting.filter(|(_, me)| holds(&me.log)).count();

@@ -9,16 +9,16 @@ pub(super) type Index = u64;
 /// A Raft election term.
 pub(super) type Term = u32;
 
-/// Consecutive log entries written in the same `term`, from index `first` up to the start of the next `Run`.
+/// Consecutive log entries written in the same `term`, from index `first` up to the start of the next `TermRun`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Run {
+pub(super) struct TermRun {
     pub(super) first: Index,
     pub(super) term: Term,
 }
 
 /// A range of log entries, with the times at which they arrive at the member and become durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Write {
+struct LogWrite {
     first: Index,
     last: Index,
     arrives: Time,
@@ -27,23 +27,23 @@ struct Write {
 
 /// A member's Raft log. The newest entries may still be in transit, or received but not yet persisted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Log {
-    runs: Vec<Run>,
+pub(super) struct RaftLog {
+    runs: Vec<TermRun>,
     last: Index,
-    writes: Vec<Write>,
+    writes: Vec<LogWrite>,
 }
 
 /// Returns the index of the last item for which `done` is true. All such items must precede the others. Optimized for
 /// the common cases that all items, or only the first few, are done.
 #[inline]
-pub(super) fn last_done<T>(items: &[T], done: impl Fn(&T) -> bool) -> Option<usize> {
+pub(super) fn last_position_where<T>(items: &[T], done: impl Fn(&T) -> bool) -> Option<usize> {
     if done(items.last()?) { Some(items.len() - 1) } else { items.iter().position(|item| !done(item))?.checked_sub(1) }
 }
 
 /// Removes all items for which `done` is true except the last one, and returns that item.
 #[inline]
-pub(super) fn keep_last_of<T: Copy>(items: &mut Vec<T>, done: impl Fn(&T) -> bool) -> Option<T> {
-    let over = last_done(items, done)?;
+pub(super) fn drain_done_except_last<T: Copy>(items: &mut Vec<T>, done: impl Fn(&T) -> bool) -> Option<T> {
+    let over = last_position_where(items, done)?;
     match items[over..] {
         [last] => items[0] = last,
         _ if over == 0 => {}
@@ -53,24 +53,24 @@ pub(super) fn keep_last_of<T: Copy>(items: &mut Vec<T>, done: impl Fn(&T) -> boo
     Some(items[0])
 }
 
-impl Log {
+impl RaftLog {
     /// Returns the index of the last entry, including entries still in transit.
-    pub(super) fn last(&self) -> Index {
+    pub(super) fn last_index(&self) -> Index {
         self.last
     }
 
     /// Returns the index of the last entry that the member has received by `now`.
-    pub(super) fn arrived(&self, now: Time) -> Index {
+    pub(super) fn received_index(&self, now: Time) -> Index {
         self.writes.iter().find(|write| write.arrives > now).map_or(self.last, |write| write.first - 1)
     }
 
     /// Returns the index of the last entry that is on disk at `now`.
-    pub(super) fn durable(&self, now: Time) -> Index {
+    pub(super) fn durable_index(&self, now: Time) -> Index {
         self.writes.iter().find(|write| write.durable > now).map_or(self.last, |write| write.first - 1)
     }
 
     /// Returns when entry `index` becomes durable, or `Time::NEVER` if the log does not contain it.
-    pub(super) fn durable_from(&self, index: Index) -> Time {
+    pub(super) fn durable_at(&self, index: Index) -> Time {
         if index > self.last {
             return Time::NEVER;
         }
@@ -83,7 +83,7 @@ impl Log {
     }
 
     /// Returns when the most recently appended entry becomes durable.
-    pub(super) fn durable_tail(&self) -> Time {
+    pub(super) fn last_durable_at(&self) -> Time {
         self.writes.last().map_or(Time::ZERO, |write| write.durable)
     }
 
@@ -98,8 +98,8 @@ impl Log {
 
     /// Returns the term and index of the last entry received by `now`. Voters compare this pair to decide whether a
     /// candidate's log is up to date.
-    pub(super) fn tip(&self, now: Time) -> (Term, Index) {
-        let last = self.arrived(now);
+    pub(super) fn last_term_and_index(&self, now: Time) -> (Term, Index) {
+        let last = self.received_index(now);
         (self.term_at(last).unwrap_or(0), last)
     }
 
@@ -107,28 +107,28 @@ impl Log {
     pub(super) fn append(&mut self, term: Term, arrives: Time, durable: Time) -> Index {
         self.last += 1;
         if self.runs.last().is_none_or(|run| run.term != term) {
-            self.runs.push(Run { first: self.last, term });
+            self.runs.push(TermRun { first: self.last, term });
         }
-        self.writes.push(Write { first: self.last, last: self.last, arrives, durable });
+        self.writes.push(LogWrite { first: self.last, last: self.last, arrives, durable });
         self.last
     }
 
     /// Returns the index and arrival time of each in-transit entry. `after` is the index of the last entry already
     /// received.
-    pub(super) fn coming(&self, after: Index) -> Vec<(Index, Time)> {
+    pub(super) fn entries_in_transit(&self, after: Index) -> Vec<(Index, Time)> {
         let later = self.writes.iter().filter(|write| write.first > after);
         later.flat_map(|write| (write.first..=write.last).map(|index| (index, write.arrives))).collect()
     }
 
     /// Discards the timing records of entries that are already durable. Keeps the newest, because its arrival may be
     /// the last contact with the leader.
-    pub(super) fn prune(&mut self, now: Time) {
-        keep_last_of(&mut self.writes, |write| write.durable <= now);
+    pub(super) fn prune_write_times(&mut self, now: Time) {
+        drain_done_except_last(&mut self.writes, |write| write.durable <= now);
     }
 
     /// Extends this log to `upto` if `other` merely continues it in the same term, and returns whether it did. Records
     /// no write times, so use it only for logs that never crash.
-    pub(super) fn goes_on(&mut self, other: &Log, upto: Index) -> bool {
+    pub(super) fn extend_in_same_term(&mut self, other: &RaftLog, upto: Index) -> bool {
         let goes_on = self.runs == other.runs && (self.last..=other.last).contains(&upto);
         if goes_on {
             self.last = upto;
@@ -137,7 +137,7 @@ impl Log {
     }
 
     /// Treats all entries as durable by discarding their write times. Use it only for logs that never crash.
-    pub(super) fn forget_writes(&mut self) {
+    pub(super) fn clear_write_times(&mut self) {
         self.writes.clear();
     }
 
@@ -155,13 +155,13 @@ impl Log {
     }
 
     /// Drops the entries that are not on disk at `now`, as a crash does.
-    pub(super) fn crash(&mut self, now: Time) {
-        self.truncate(self.durable(now));
+    pub(super) fn drop_unsynced(&mut self, now: Time) {
+        self.truncate(self.durable_index(now));
         self.writes.clear();
     }
 
     /// Returns the last index up to which the two logs are identical.
-    pub(super) fn common(&self, other: &Log) -> Index {
+    pub(super) fn common_prefix_end(&self, other: &RaftLog) -> Index {
         let shorter = self.last.min(other.last);
         let same = self.runs.iter().zip(&other.runs).take_while(|(mine, theirs)| mine == theirs).count();
         let next = [self.runs.get(same), other.runs.get(same)];
@@ -169,8 +169,8 @@ impl Log {
     }
 
     /// Copies `other` up to `upto`, replacing conflicting entries. Returns whether any entry was new.
-    pub(super) fn adopt(&mut self, other: &Log, upto: Index, now: Time, durable: Time) -> bool {
-        let same = self.common(other);
+    pub(super) fn copy_from(&mut self, other: &RaftLog, upto: Index, now: Time, durable: Time) -> bool {
+        let same = self.common_prefix_end(other);
         if same >= upto {
             return false;
         }
@@ -183,17 +183,17 @@ impl Log {
         if let Some(term) = other.term_at(same + 1)
             && self.runs.last().is_none_or(|run| run.term != term && run.first <= same)
         {
-            self.runs.push(Run { first: same + 1, term });
+            self.runs.push(TermRun { first: same + 1, term });
         }
         self.last = upto;
-        self.writes.push(Write { first: same + 1, last: upto, arrives: now, durable });
+        self.writes.push(LogWrite { first: same + 1, last: upto, arrives: now, durable });
         true
     }
 
     /// Returns an index after the logs' common prefix at which both have the same term, which violates Raft's Log
     /// Matching property.
-    pub(super) fn contradiction(&self, other: &Log) -> Option<Index> {
-        let from = self.common(other) + 1;
+    pub(super) fn find_log_mismatch(&self, other: &RaftLog) -> Option<Index> {
+        let from = self.common_prefix_end(other) + 1;
         let upto = self.last.min(other.last);
         let starts = self.runs.iter().chain(&other.runs).map(|run| run.first).filter(|first| *first > from);
         starts.chain([from]).filter(|index| *index <= upto).find(|index| self.term_at(*index) == other.term_at(*index))
@@ -204,8 +204,8 @@ impl Log {
 mod tests {
     use super::*;
 
-    fn log(terms: &[Term]) -> Log {
-        let mut log = Log::default();
+    fn log_with_terms(terms: &[Term]) -> RaftLog {
+        let mut log = RaftLog::default();
         for term in terms {
             log.append(*term, Time::ZERO, Time::ZERO);
         }
@@ -214,40 +214,40 @@ mod tests {
 
     #[test]
     fn two_logs_agree_up_to_their_first_difference() {
-        assert_eq!(log(&[1, 1, 2]).common(&log(&[1, 1, 3, 3])), 2);
-        assert_eq!(log(&[1, 1, 1]).common(&log(&[1, 1])), 2);
-        assert_eq!(log(&[1, 1, 2]).common(&log(&[1, 2, 2])), 1);
-        assert_eq!(log(&[]).common(&log(&[1])), 0);
+        assert_eq!(log_with_terms(&[1, 1, 2]).common_prefix_end(&log_with_terms(&[1, 1, 3, 3])), 2);
+        assert_eq!(log_with_terms(&[1, 1, 1]).common_prefix_end(&log_with_terms(&[1, 1])), 2);
+        assert_eq!(log_with_terms(&[1, 1, 2]).common_prefix_end(&log_with_terms(&[1, 2, 2])), 1);
+        assert_eq!(log_with_terms(&[]).common_prefix_end(&log_with_terms(&[1])), 0);
     }
 
     #[test]
-    fn a_follower_takes_over_what_its_leader_has_and_drops_what_contradicts_it() {
-        let leader = log(&[1, 1, 3, 3, 4]);
+    fn a_follower_copies_the_leaders_log_and_drops_conflicting_entries() {
+        let leader = log_with_terms(&[1, 1, 3, 3, 4]);
         for start in [&[][..], &[1], &[1, 1, 2, 2, 2, 2], &[1, 1, 3], &[2]] {
-            let mut follower = log(start);
-            assert!(follower.adopt(&leader, 5, Time::ZERO, Time::ZERO));
+            let mut follower = log_with_terms(start);
+            assert!(follower.copy_from(&leader, 5, Time::ZERO, Time::ZERO));
             assert_eq!(
                 (1..=5).map(|i| follower.term_at(i)).collect::<Vec<_>>(),
                 [1, 1, 3, 3, 4].map(Some),
                 "{start:?}"
             );
-            assert_eq!(follower.common(&leader), 5, "{start:?}");
+            assert_eq!(follower.common_prefix_end(&leader), 5, "{start:?}");
         }
     }
 
     #[test]
-    fn a_crash_keeps_the_disk_and_loses_the_memory() {
-        let mut log = log(&[1]);
+    fn a_crash_loses_only_the_entries_that_are_not_on_disk() {
+        let mut log = log_with_terms(&[1]);
         log.append(1, Time::from_nanos(5), Time::from_nanos(10));
         log.append(2, Time::from_nanos(20), Time::from_nanos(30));
-        assert_eq!((log.arrived(Time::from_nanos(19)), log.durable(Time::from_nanos(9))), (2, 1));
-        log.crash(Time::from_nanos(29));
-        assert_eq!((log.last(), log.term_at(3)), (2, None));
+        assert_eq!((log.received_index(Time::from_nanos(19)), log.durable_index(Time::from_nanos(9))), (2, 1));
+        log.drop_unsynced(Time::from_nanos(29));
+        assert_eq!((log.last_index(), log.term_at(3)), (2, None));
     }
 
     #[test]
-    fn equal_terms_after_a_difference_are_a_contradiction() {
-        assert_eq!(log(&[1, 2, 4]).contradiction(&log(&[1, 3, 4])), Some(3));
-        assert_eq!(log(&[1, 2, 2]).contradiction(&log(&[1, 3, 4])), None);
+    fn equal_terms_after_logs_diverge_violate_log_matching() {
+        assert_eq!(log_with_terms(&[1, 2, 4]).find_log_mismatch(&log_with_terms(&[1, 3, 4])), Some(3));
+        assert_eq!(log_with_terms(&[1, 2, 2]).find_log_mismatch(&log_with_terms(&[1, 3, 4])), None);
     }
 }

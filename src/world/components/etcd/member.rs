@@ -1,15 +1,15 @@
 //! The state of one etcd member: its process, Raft term and vote, and election timer.
 
-use super::delays::{Disk, Settings};
-use super::leading::LeaderState;
-use super::log::{Index, Log, Term, keep_last_of};
-use super::membership::Set;
+use super::delays::{DiskWriteKind, EtcdSettings};
+use super::leader_state::LeaderState;
+use super::log::{Index, RaftLog, Term, drain_done_except_last};
+use super::membership::MemberSet;
 use crate::base::{Span, Time, Version};
 use crate::world::messages::effects::Ctx;
 
 /// The lifecycle state of an etcd member's process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Process {
+pub(super) enum ProcessState {
     /// The process is not running.
     Down,
     /// The process is running and accepts client requests.
@@ -23,7 +23,7 @@ pub(super) enum Process {
 
 /// A member's role in the Raft protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Role {
+pub(super) enum RaftRole {
     /// The member follows a leader, or is waiting for one to be elected.
     Follower,
     /// The member is requesting pre-votes to find out whether it could win an election.
@@ -36,7 +36,7 @@ pub(super) enum Role {
 
 /// Raft's hard state: the term and vote, which must be persisted before the member responds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Hard {
+pub(super) struct HardState {
     pub(super) term: Term,
     pub(super) vote: Option<u8>,
 }
@@ -54,27 +54,27 @@ pub enum Ask {
 
 /// The state of a candidate's election campaign.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Ballot {
+pub(super) struct Campaign {
     pub(super) ask: Ask,
     /// The Raft term for which the candidate is requesting votes.
     pub(super) term: Term,
     /// The term and index of the candidate's last log entry when the campaign started.
     pub(super) tip: (Term, Index),
     /// Bit mask of the members that granted their vote.
-    pub(super) granted: Set,
+    pub(super) granted: MemberSet,
     /// Bit mask of the members that rejected the vote request.
-    pub(super) refused: Set,
+    pub(super) refused: MemberSet,
 }
 
 /// The process state and Raft state of one etcd member.
 #[derive(Clone, Debug)]
 pub(super) struct Member {
-    pub(super) process: Process,
+    pub(super) process: ProcessState,
     pub(super) linked: bool,
     /// Minimum fsync latency imposed by an injected slow-disk fault. Zero if the disk is healthy.
     pub(super) stall: Span,
     /// Cached replication delays for the next few log entries.
-    pub(super) ahead: super::delays::Ahead,
+    pub(super) ahead: super::delays::DelayBatch,
     /// Whether the member's data is corrupt, which makes its next start fail.
     pub(super) corrupt: bool,
     /// If a start failed because of corrupt data, the etcd version to start once the data is repaired.
@@ -95,17 +95,17 @@ pub(super) struct Member {
     /// The time of the current process's first Raft tick.
     pub(super) phase: Time,
     pub(super) pre_vote: bool,
-    pub(super) hard: Hard,
+    pub(super) hard: HardState,
     /// Recent writes of the term and vote, oldest first, each with the time at which it becomes durable.
-    pub(super) disk: Vec<(Hard, Time)>,
-    pub(super) log: Log,
+    pub(super) disk: Vec<(HardState, Time)>,
+    pub(super) log: RaftLog,
     pub(super) commit: Index,
     /// The highest commit index received from a leader. It may cover entries that have not arrived yet.
     pub(super) told: Index,
-    pub(super) role: Role,
+    pub(super) role: RaftRole,
     pub(super) lead: Option<u8>,
-    /// When the election timer was last reset. Not updated for each heartbeat; `Etcd::close` brings it up to date when
-    /// heartbeats stop.
+    /// When the election timer was last reset. Not updated for each heartbeat; `Etcd::close_stream` brings it up to
+    /// date when heartbeats stop.
     pub(super) heard: Time,
     /// Number of ticks by which the election timer was fast-forwarded after startup.
     pub(super) credit: u32,
@@ -123,19 +123,19 @@ pub(super) struct Member {
     pub(super) advanced: bool,
     /// When the current process started.
     pub(super) started: Time,
-    pub(super) ballot: Option<Ballot>,
+    pub(super) ballot: Option<Campaign>,
     pub(super) leading: Option<LeaderState>,
 }
 
 impl Member {
     /// Creates a running follower of `leader` in term 1, with that term's first entry committed. `version` is the etcd
     /// version and whether pre-vote is enabled.
-    pub(super) fn steady(leader: usize, phase: Time, version: (Version, bool), now: Time) -> Member {
-        let hard = Hard { term: 1, vote: Some(leader as u8) };
-        let mut log = Log::default();
+    pub(super) fn initial_follower(leader: usize, phase: Time, version: (Version, bool), now: Time) -> Member {
+        let hard = HardState { term: 1, vote: Some(leader as u8) };
+        let mut log = RaftLog::default();
         log.append(1, now, now);
         Member {
-            process: Process::Up,
+            process: ProcessState::Up,
             watched: true,
             published: true,
             version: version.0,
@@ -156,7 +156,7 @@ impl Member {
     /// Creates an empty member slot, with no process and no data.
     pub(super) fn absent(phase: Time) -> Member {
         Member {
-            process: Process::Down,
+            process: ProcessState::Down,
             linked: true,
             stall: Span::ZERO,
             ahead: Default::default(),
@@ -170,12 +170,12 @@ impl Member {
             starts: 0,
             phase,
             pre_vote: false,
-            hard: Hard::default(),
+            hard: HardState::default(),
             disk: Vec::new(),
-            log: Log::default(),
+            log: RaftLog::default(),
             commit: 0,
             told: 0,
-            role: Role::Follower,
+            role: RaftRole::Follower,
             lead: None,
             heard: Time::ZERO,
             credit: 0,
@@ -191,33 +191,37 @@ impl Member {
         }
     }
 
-    pub(super) fn runs(&self) -> bool {
-        self.process != Process::Down
+    pub(super) fn is_running(&self) -> bool {
+        self.process != ProcessState::Down
     }
 
-    pub(super) fn leads(&self) -> bool {
+    pub(super) fn is_leader(&self) -> bool {
         self.leading.is_some()
     }
 
     /// Returns the highest log index that this member knows to be committed. If it learns of a commit before it
     /// receives the entry, the entry counts from its arrival.
-    pub(super) fn committed(&self, now: Time) -> Index {
-        if self.told <= self.commit { self.commit } else { self.commit.max(self.told.min(self.log.arrived(now))) }
+    pub(super) fn commit_index(&self, now: Time) -> Index {
+        if self.told <= self.commit {
+            self.commit
+        } else {
+            self.commit.max(self.told.min(self.log.received_index(now)))
+        }
     }
 
     /// Returns the time of this member's `n`-th Raft tick after `at`.
-    pub(super) fn tick_after(&self, at: Time, n: u32, tick: Span) -> Time {
+    pub(super) fn nth_tick_after(&self, at: Time, n: u32, tick: Span) -> Time {
         (at + Span::nanos(1)).next_tick(self.phase, tick) + tick * u64::from(n.saturating_sub(1))
     }
 
     /// Returns when the election timeout will expire if the timer is not reset.
-    pub(super) fn deadline(&self, settings: &Settings) -> Time {
+    pub(super) fn election_deadline(&self, settings: &EtcdSettings) -> Time {
         let ticks = self.patience.saturating_sub(self.credit).max(1);
-        self.tick_after(self.heard, ticks, settings.tick)
+        self.nth_tick_after(self.heard, ticks, settings.tick)
     }
 
     /// Returns the number of ticks since the election timer was reset, including fast-forwarded ticks.
-    pub(super) fn waited(&self, now: Time, settings: &Settings) -> u32 {
+    pub(super) fn election_ticks_elapsed(&self, now: Time, settings: &EtcdSettings) -> u32 {
         let count = |at: Time| match at.last_tick(self.phase, settings.tick) {
             Some(tick) => tick.since(self.phase).as_nanos() / settings.tick.as_nanos() + 1,
             None => 0,
@@ -227,7 +231,7 @@ impl Member {
     }
 
     /// Resets the election timer.
-    pub(super) fn hear(&mut self, at: Time) {
+    pub(super) fn reset_election_timer(&mut self, at: Time) {
         self.heard = self.heard.max(at);
         if at >= self.credited {
             self.credit = 0;
@@ -236,41 +240,49 @@ impl Member {
     }
 
     /// Samples a new randomized election timeout, as etcd does on every change of term or role.
-    pub(super) fn redraw(&mut self, member: usize, settings: &Settings, ctx: &Ctx<'_>) {
+    pub(super) fn resample_election_timeout(&mut self, member: usize, settings: &EtcdSettings, ctx: &Ctx<'_>) {
         let ordinal = (u64::from(self.hard.term) << 20) + u64::from(self.redraws);
-        self.patience = settings.patience(ctx, member, ordinal);
+        self.patience = settings.sample_election_ticks(ctx, member, ordinal);
         self.redraws += 1;
     }
 
     /// Sets a new term and vote, starts writing them to disk, and returns when they become durable.
-    pub(super) fn save(&mut self, hard: Hard, member: usize, at: Time, settings: &Settings, ctx: &Ctx<'_>) -> Time {
+    pub(super) fn persist_hard_state(
+        &mut self,
+        hard: HardState,
+        member: usize,
+        at: Time,
+        settings: &EtcdSettings,
+        ctx: &Ctx<'_>,
+    ) -> Time {
         if hard.term != self.hard.term {
             self.redraws = 0;
         }
         self.hard = hard;
         let before = self.disk.last().map_or(Time::ZERO, |(_, durable)| *durable);
-        let durable =
-            (at + settings.fsync(ctx, member, Disk::Ballot, u64::from(hard.term)).max(self.stall)).max(before);
-        keep_last_of(&mut self.disk, |(_, durable)| *durable <= at);
+        let durable = (at
+            + settings.fsync_delay(ctx, member, DiskWriteKind::Ballot, u64::from(hard.term)).max(self.stall))
+        .max(before);
+        drain_done_except_last(&mut self.disk, |(_, durable)| *durable <= at);
         self.disk.push((hard, durable));
         durable
     }
 
     /// Stops the process and discards all state that was not on disk at `now`.
     pub(super) fn crash(&mut self, now: Time) {
-        self.process = Process::Down;
-        self.log.crash(now);
+        self.process = ProcessState::Down;
+        self.log.drop_unsynced(now);
         // The commit index may cover entries that were not yet persisted. The member will learn it again from the
         // leader.
-        self.commit = self.commit.min(self.log.last());
-        self.told = self.told.min(self.log.last());
+        self.commit = self.commit.min(self.log.last_index());
+        self.told = self.told.min(self.log.last_index());
         self.disk.retain(|(_, durable)| *durable <= now);
-        let newest = self.disk.last().map_or(Hard::default(), |(hard, _)| *hard);
+        let newest = self.disk.last().map_or(HardState::default(), |(hard, _)| *hard);
         if newest.term != self.hard.term {
             self.redraws = 0;
         }
         self.hard = newest;
-        self.role = Role::Follower;
+        self.role = RaftRole::Follower;
         self.lead = None;
         self.ballot = None;
         self.alarm += 1;

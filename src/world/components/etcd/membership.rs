@@ -8,9 +8,9 @@
 //! Simplification: a second change is rejected while one is pending. In real etcd, the request waits until the client
 //! times out.
 
-use super::contact::End;
+use super::contact::StreamEnd;
 use super::log::Index;
-use super::member::Process;
+use super::member::ProcessState;
 use super::{Etcd, EtcdEvent};
 use crate::base::{Span, Time, Version};
 use crate::world::behaviour::etcd::counts_promoted;
@@ -21,49 +21,49 @@ use crate::world::messages::membership::{MemberChange, MemberRefusal, Membership
 use crate::world::messages::reported::MemberList;
 
 /// A set of etcd members as a bit mask: bit `i` is member `i`.
-pub(super) type Set = u64;
+pub(super) type MemberSet = u64;
 
 /// How long a peer must have been connected to count as healthy for a membership change. Source: etcd `server.go`,
 /// HealthInterval.
-const HEALTHY_FOR: Span = Span::secs(5);
+const MIN_CONNECTED_TIME: Span = Span::secs(5);
 /// Maximum number of learners in a cluster. Source: etcd `api/membership/cluster.go`, maxLearners; configurable by a
 /// flag since 3.6.
 const LEARNERS_MAX: u32 = 1;
 /// Percentage of the leader's log that a learner must have before it can be promoted. Source: etcd `server.go`,
 /// readyPercent.
-const READY_PERCENT: u64 = 90;
+const LEARNER_READY_PERCENT: u64 = 90;
 /// Delay between a member learning of its removal and its process exiting. Source: etcd `server.go`, `stopWithDelay` in
 /// `applyAll`.
-const EXPELLED_AFTER: Span = Span::secs(1);
+const REMOVED_EXIT_DELAY: Span = Span::secs(1);
 /// Interval at which the leader re-evaluates the cluster version. The model counts it from the start of the run.
 /// Source: etcd `server.go`, monitorVersionInterval.
-const VERSION_ROUND: Span = Span::secs(4);
+const VERSION_CHECK_INTERVAL: Span = Span::secs(4);
 /// The first etcd version that supports learners. Source: etcd CHANGELOG-3.4.
 const LEARNERS_SINCE: (u16, u16) = (3, 4);
 
 /// A membership configuration of the etcd cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Config {
+pub(super) struct MemberConfig {
     /// The voting members, which count toward quorum.
-    pub(super) voters: Set,
+    pub(super) voters: MemberSet,
     /// The learners, which replicate the log but do not vote.
-    pub(super) learners: Set,
+    pub(super) learners: MemberSet,
 }
 
-impl Config {
+impl MemberConfig {
     /// Creates a configuration in which members `0..members` are voters and there are no learners.
-    pub(super) fn of(members: usize) -> Config {
-        Config { voters: (0..members).fold(0, |set, member| set | 1 << member), learners: 0 }
+    pub(super) fn with_voters(members: usize) -> MemberConfig {
+        MemberConfig { voters: (0..members).fold(0, |set, member| set | 1 << member), learners: 0 }
     }
-    pub(super) fn votes(self, member: usize) -> bool {
+    pub(super) fn is_voter(self, member: usize) -> bool {
         self.voters & (1 << member) != 0
     }
-    pub(super) fn has(self, member: usize) -> bool {
+    pub(super) fn contains(self, member: usize) -> bool {
         (self.voters | self.learners) & (1 << member) != 0
     }
     /// Returns the configuration that results from applying `change`.
-    fn after(mut self, change: MemberChange) -> Config {
-        let bit: Set = 1 << change.member().0;
+    fn with_change(mut self, change: MemberChange) -> MemberConfig {
+        let bit: MemberSet = 1 << change.member().0;
         self.voters &= !bit;
         self.learners &= !bit;
         match change.standing() {
@@ -74,25 +74,25 @@ impl Config {
         self
     }
     /// Returns the number of voting members.
-    pub(super) fn size(self) -> usize {
+    pub(super) fn voter_count(self) -> usize {
         self.voters.count_ones() as usize
     }
     /// Returns the smallest value `v` such that `of(voter) <= v` for a quorum of voters, or `None` if there are no
     /// voters.
     #[inline]
-    pub(super) fn by_majority<T: Copy + Ord>(self, of: impl Fn(usize) -> T) -> Option<T> {
-        let mut voting = self.voting();
+    pub(super) fn quorum_value<T: Copy + Ord>(self, of: impl Fn(usize) -> T) -> Option<T> {
+        let mut voting = self.voter_indices();
         // Fast path: this runs for every write, and almost every cluster has three voters.
         if let [Some(a), Some(b), Some(c), None] = [voting.next(), voting.next(), voting.next(), voting.next()] {
             let (a, b, c) = (of(a), of(b), of(c));
             return Some(a.min(b).max(a.max(b).min(c)));
         }
-        let mut all: Vec<T> = self.voting().map(of).collect();
+        let mut all: Vec<T> = self.voter_indices().map(of).collect();
         all.sort_unstable();
         all.get(all.len() / 2).copied()
     }
     /// Iterates over the indices of the voting members in ascending order.
-    pub(super) fn voting(self) -> impl Iterator<Item = usize> {
+    pub(super) fn voter_indices(self) -> impl Iterator<Item = usize> {
         let mut left = self.voters;
         std::iter::from_fn(move || {
             let member = left.trailing_zeros() as usize;
@@ -104,7 +104,7 @@ impl Config {
 
 /// A membership change that has been proposed but not yet committed.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Changing {
+pub(super) struct PendingMemberChange {
     pub(super) request: RequestId,
     change: MemberChange,
     /// The index and term of the change's log entry, once the leader has appended it.
@@ -120,43 +120,43 @@ pub(super) struct ClusterVersion {
 
 impl ClusterVersion {
     pub(super) fn of(version: Version) -> ClusterVersion {
-        ClusterVersion { now: minor(version), next: None }
+        ClusterVersion { now: without_patch(version), next: None }
     }
     fn at(self, now: Time) -> Version {
         self.next.filter(|(_, at)| *at <= now).map_or(self.now, |(version, _)| version)
     }
 }
 
-fn minor(version: Version) -> Version {
+fn without_patch(version: Version) -> Version {
     Version::new(version.major, version.minor, 0)
 }
 
 impl Etcd {
     /// Returns the latest membership configuration that this member knows to be committed.
     #[inline]
-    pub(super) fn config(&self, member: usize) -> Config {
+    pub(super) fn config_known_to(&self, member: usize) -> MemberConfig {
         match self.configs.last() {
             Some((index, newest)) if *index <= self.members[member].commit => *newest,
-            Some(_) | None => self.config_of_one_behind(member),
+            Some(_) | None => self.config_of_lagging_member(member),
         }
     }
 
     #[inline(never)]
-    fn config_of_one_behind(&self, member: usize) -> Config {
-        let commit = self.members[member].committed(self.now);
+    fn config_of_lagging_member(&self, member: usize) -> MemberConfig {
+        let commit = self.members[member].commit_index(self.now);
         let known = self.configs.iter().rev().find(|(index, _)| *index <= commit);
-        known.map_or_else(Config::default, |(_, config)| *config)
+        known.map_or_else(MemberConfig::default, |(_, config)| *config)
     }
 
     /// Returns the most recently committed membership configuration.
-    pub(super) fn newest(&self) -> Config {
-        self.configs.last().map_or_else(Config::default, |(_, config)| *config)
+    pub(super) fn latest_config(&self) -> MemberConfig {
+        self.configs.last().map_or_else(MemberConfig::default, |(_, config)| *config)
     }
 
     /// Returns whether the member is a voter or a learner, or `None` if it has not been added or has been removed.
     pub fn standing(&self, member: MasterId) -> Option<Membership> {
-        let (config, member) = (self.newest(), member.0 as usize);
-        match (member < self.members.len() && config.has(member), config.votes(member)) {
+        let (config, member) = (self.latest_config(), member.0 as usize);
+        match (member < self.members.len() && config.contains(member), config.is_voter(member)) {
             (false, _) => None,
             (true, true) => Some(Membership::Voter),
             (true, false) => Some(Membership::Learner),
@@ -165,7 +165,7 @@ impl Etcd {
 
     /// Returns the current leader, voters and learners, as an upgrade tool would see them when listing members.
     pub fn member_list(&self) -> MemberList {
-        let Config { voters, learners } = self.newest();
+        let MemberConfig { voters, learners } = self.latest_config();
         MemberList { leader: self.shown.leader.map(|(member, _)| MasterId(member.into())), voters, learners }
     }
 
@@ -186,7 +186,7 @@ impl Etcd {
         self.members.push(super::member::Member::absent(phase));
         for member in &mut self.members {
             if let Some(leading) = &mut member.leading {
-                leading.streams.push(super::leading::Stream::gone());
+                leading.streams.push(super::leader_state::ReplicationStream::closed());
             }
         }
         Some(MasterId(place as u32))
@@ -202,26 +202,26 @@ impl Etcd {
         request: RequestId,
         ctx: &mut Ctx<'_>,
     ) -> Result<(), MemberRefusal> {
-        self.settle(ctx);
-        let via = self.asked_member(change).ok_or(MemberRefusal::NoLeader)?;
-        self.may_change(change, via)?;
-        self.changing = Some(Changing { request, change, entry: None });
-        self.accept(via, request, ctx);
-        self.announce(ctx);
+        self.replay_isolated_timeouts(ctx);
+        let via = self.pick_member_for_change(change).ok_or(MemberRefusal::NoLeader)?;
+        self.validate_change(change, via)?;
+        self.changing = Some(PendingMemberChange { request, change, entry: None });
+        self.accept_write(via, request, ctx);
+        self.report_status_changes(ctx);
         Ok(())
     }
 
     /// Chooses a serving member to receive a membership request, preferring one that is not the subject of the change.
-    fn asked_member(&self, change: MemberChange) -> Option<usize> {
+    fn pick_member_for_change(&self, change: MemberChange) -> Option<usize> {
         let about = change.member().0 as usize;
-        let serving = self.serving();
+        let serving = self.serving_members();
         let serves = |member: &usize| serving & (1 << member) != 0;
         let other = (0..self.members.len()).filter(serves).find(|member| *member != about);
         other.or_else(|| Some(about).filter(|about| *about < self.members.len() && serves(about)))
     }
 
-    fn may_change(&self, change: MemberChange, via: usize) -> Result<(), MemberRefusal> {
-        let (config, about) = (self.config(via), change.member().0 as usize);
+    fn validate_change(&self, change: MemberChange, via: usize) -> Result<(), MemberRefusal> {
+        let (config, about) = (self.config_known_to(via), change.member().0 as usize);
         if self.changing.is_some() {
             return Err(MemberRefusal::Pending);
         }
@@ -230,22 +230,22 @@ impl Etcd {
                 Err(MemberRefusal::Exists)
             }
             MemberChange::AddVoter(_) | MemberChange::AddLearner(_)
-                if config.has(about) || self.members[about].removed =>
+                if config.contains(about) || self.members[about].removed =>
             {
                 Err(MemberRefusal::Exists)
             }
-            MemberChange::AddVoter(_) => self.may_add(true, via),
-            MemberChange::AddLearner(_) => self.may_add(false, via),
-            MemberChange::Promote(_) => self.may_promote(about, via),
-            MemberChange::Remove(_) if !config.has(about) => Err(MemberRefusal::NotFound),
-            MemberChange::Remove(_) => self.may_remove(about, via),
+            MemberChange::AddVoter(_) => self.validate_add(true, via),
+            MemberChange::AddLearner(_) => self.validate_add(false, via),
+            MemberChange::Promote(_) => self.validate_promote(about, via),
+            MemberChange::Remove(_) if !config.contains(about) => Err(MemberRefusal::NotFound),
+            MemberChange::Remove(_) => self.validate_remove(about, via),
         }
     }
 
-    fn may_add(&self, votes: bool, via: usize) -> Result<(), MemberRefusal> {
-        let config = self.config(via);
-        let started = self.started(config.voters);
-        let size = config.size() + 1;
+    fn validate_add(&self, votes: bool, via: usize) -> Result<(), MemberRefusal> {
+        let config = self.config_known_to(via);
+        let started = self.count_started(config.voters);
+        let size = config.voter_count() + 1;
         if !votes {
             if !self.cluster_version().at_least(LEARNERS_SINCE.0, LEARNERS_SINCE.1) {
                 return Err(MemberRefusal::NoLearners);
@@ -256,82 +256,82 @@ impl Etcd {
         } else if started < size / 2 + 1 && !(started == 1 && size == 2) {
             return Err(MemberRefusal::NotEnoughStarted);
         }
-        match self.connected_voters(via) == config.size() {
+        match self.connected_voters(via) == config.voter_count() {
             true => Ok(()),
             false => Err(MemberRefusal::Unhealthy),
         }
     }
 
-    fn may_promote(&self, about: usize, via: usize) -> Result<(), MemberRefusal> {
-        let config = self.config(via);
-        if about >= self.members.len() || !config.has(about) || config.votes(about) {
+    fn validate_promote(&self, about: usize, via: usize) -> Result<(), MemberRefusal> {
+        let config = self.config_known_to(via);
+        if about >= self.members.len() || !config.contains(about) || config.is_voter(about) {
             return Err(MemberRefusal::NotFound);
         }
         let leader = self.leader_of(via).ok_or(MemberRefusal::NoLeader)?;
-        let size = config.size() + 1;
-        let started = self.started(config.voters) + usize::from(counts_promoted(self.members[via].version));
+        let size = config.voter_count() + 1;
+        let started = self.count_started(config.voters) + usize::from(counts_promoted(self.members[via].version));
         if started < size / 2 + 1 {
             return Err(MemberRefusal::NotEnoughStarted);
         }
-        let own = self.members[leader].log.durable(self.now);
+        let own = self.members[leader].log.durable_index(self.now);
         let has = self.members[leader].leading.as_ref().map_or(0, |leading| match self.eager {
             true => leading.streams[about].counted,
-            false => leading.streams[about].matched_at(self.now),
+            false => leading.streams[about].match_index_at(self.now),
         });
-        match has * 100 >= own * READY_PERCENT {
+        match has * 100 >= own * LEARNER_READY_PERCENT {
             true => Ok(()),
             false => Err(MemberRefusal::NotInSync),
         }
     }
 
-    fn may_remove(&self, about: usize, via: usize) -> Result<(), MemberRefusal> {
-        let config = self.config(via);
-        if !config.votes(about) {
+    fn validate_remove(&self, about: usize, via: usize) -> Result<(), MemberRefusal> {
+        let config = self.config_known_to(via);
+        if !config.is_voter(about) {
             return Ok(());
         }
         let rest = config.voters & !(1 << about);
         let left = rest.count_ones() as usize;
-        if left == 0 || self.started(rest) < left / 2 + 1 {
+        if left == 0 || self.count_started(rest) < left / 2 + 1 {
             return Err(MemberRefusal::NotEnoughStarted);
         }
         // Removing an unreachable member is allowed, because it is not part of the active quorum.
-        if about != via && !self.connected(via, about) {
+        if about != via && !self.are_connected(via, about) {
             return Ok(());
         }
-        match self.connected_voters(via).saturating_sub(1) < 1 + (config.size() - 1) / 2 {
+        match self.connected_voters(via).saturating_sub(1) < 1 + (config.voter_count() - 1) / 2 {
             true => Err(MemberRefusal::Unhealthy),
             false => Ok(()),
         }
     }
 
-    fn started(&self, set: Set) -> usize {
+    fn count_started(&self, set: MemberSet) -> usize {
         let started = |(member, me): &(usize, &super::member::Member)| set & (1 << member) != 0 && me.published;
         self.members.iter().enumerate().filter(started).count()
     }
 
-    /// Returns the number of voters that this member has been connected to for at least `HEALTHY_FOR`, including
+    /// Returns the number of voters that this member has been connected to for at least `MIN_CONNECTED_TIME`, including
     /// itself.
     fn connected_voters(&self, member: usize) -> usize {
-        let config = self.config(member);
+        let config = self.config_known_to(member);
         let long = |other: usize| {
             let since = self.members[member].since.max(self.members[other].since);
-            since == Time::ZERO || since + HEALTHY_FOR <= self.now
+            since == Time::ZERO || since + MIN_CONNECTED_TIME <= self.now
         };
         let counts = |other: &usize| {
-            config.votes(*other) && (*other == member || (self.connected(member, *other) && long(*other)))
+            config.is_voter(*other) && (*other == member || (self.are_connected(member, *other) && long(*other)))
         };
         (0..self.members.len()).filter(counts).count()
     }
 
     /// Records the log entry of `request`, if it is the pending membership change.
-    pub(super) fn placed(&mut self, request: RequestId, entry: (Index, super::log::Term)) {
+    pub(super) fn record_change_entry(&mut self, request: RequestId, entry: (Index, super::log::Term)) {
         if let Some(changing) = self.changing.as_mut().filter(|changing| changing.request == request) {
             changing.entry = Some(entry);
         }
     }
 
     /// Clears the pending membership change if it is the failed `request` and never reached the log.
-    pub(super) fn given_up(&mut self, request: RequestId) {
+    pub(super) fn clear_failed_change(&mut self, request: RequestId) {
         if self.changing.is_some_and(|changing| changing.request == request && changing.entry.is_none()) {
             self.changing = None;
         }
@@ -339,71 +339,71 @@ impl Etcd {
 
     /// Applies and returns the pending membership change if committing up to `upto` includes it. Discards the change if
     /// its entry was overwritten.
-    pub(super) fn change_committed(&mut self, leader: usize, upto: Index) -> Option<MemberChange> {
-        let Changing { change, entry, .. } = self.changing?;
+    pub(super) fn apply_committed_change(&mut self, leader: usize, upto: Index) -> Option<MemberChange> {
+        let PendingMemberChange { change, entry, .. } = self.changing?;
         let (index, term) = entry.filter(|(index, _)| *index <= upto)?;
         self.changing = None;
         if self.members[leader].log.term_at(index) != Some(term) {
             return None;
         }
-        self.configs.push((index, self.newest().after(change)));
+        self.configs.push((index, self.latest_config().with_change(change)));
         Some(change)
     }
 
     /// Handles a committed membership change: records a trace event, disconnects a removed member, and updates the
     /// cluster version and timers.
-    pub(super) fn changed(&mut self, change: MemberChange, ctx: &mut Ctx<'_>) {
+    pub(super) fn on_membership_changed(&mut self, change: MemberChange, ctx: &mut Ctx<'_>) {
         let member = change.member();
         ctx.note(Fact::MemberIs { member, standing: change.standing() });
         if change.standing() == Membership::Removed {
-            self.expel(member.0 as usize, ctx);
+            self.disconnect_removed_member(member.0 as usize, ctx);
         }
-        self.survey();
-        self.look_around(ctx);
+        self.update_cluster_version();
+        self.refresh_connectivity(ctx);
     }
 
     /// Disconnects a removed member from all peers. Its process exits shortly afterwards if it has learned of its
     /// removal.
-    fn expel(&mut self, member: usize, ctx: &mut Ctx<'_>) {
-        let knows = self.hears(member) || self.members[member].leads();
+    fn disconnect_removed_member(&mut self, member: usize, ctx: &mut Ctx<'_>) {
+        let knows = self.receives_heartbeats(member) || self.members[member].is_leader();
         for other in 0..self.members.len() {
-            self.close(other, member, End::Cut, ctx);
-            self.close(member, other, End::Cut, ctx);
+            self.close_stream(other, member, StreamEnd::Cut, ctx);
+            self.close_stream(member, other, StreamEnd::Cut, ctx);
         }
         let me = &mut self.members[member];
         me.removed = true;
-        if knows && me.runs() {
+        if knows && me.is_running() {
             let event = EtcdEvent::Expelled { member: member as u8, start: me.starts };
-            self.push(EXPELLED_AFTER, event, ctx);
+            self.schedule_after(REMOVED_EXIT_DELAY, event, ctx);
         }
-        self.time_waiting(ctx);
+        self.schedule_all_write_timeouts(ctx);
     }
 
     /// Stops a removed member's process, unless it has already stopped or restarted.
-    pub(super) fn expelled(&mut self, member: usize, start: u32, ctx: &mut Ctx<'_>) {
-        if self.members[member].starts == start && self.members[member].process != Process::Down {
+    pub(super) fn stop_removed_member(&mut self, member: usize, start: u32, ctx: &mut Ctx<'_>) {
+        if self.members[member].starts == start && self.members[member].process != ProcessState::Down {
             self.kill(member, ctx);
         }
     }
 
     /// Returns whether a member may start with this etcd version: the cluster's data must not be lost, the member must
     /// belong to the cluster, and its minor version must not be below the cluster version.
-    pub(super) fn admits(&self, member: usize, version: Version) -> bool {
+    pub(super) fn may_start(&self, member: usize, version: Version) -> bool {
         !self.lost
-            && self.newest().has(member)
+            && self.latest_config().contains(member)
             && !self.members[member].removed
-            && minor(version) >= self.cluster_version()
+            && without_patch(version) >= self.cluster_version()
     }
 
     /// Schedules an increase of the cluster version to the lowest member version, if all members are running a newer
     /// minor version. The cluster version never decreases.
-    pub(super) fn survey(&mut self) {
+    pub(super) fn update_cluster_version(&mut self) {
         let known = self.cluster_version();
-        let config = self.newest();
-        let members = || self.members.iter().enumerate().filter(|(member, _)| config.has(*member));
-        let oldest = members().map(|(_, me)| minor(me.version)).min();
-        let next = oldest.filter(|oldest| *oldest > known && members().all(|(_, me)| me.runs()));
-        let round = (self.now + Span::nanos(1)).next_tick(Time::ZERO, VERSION_ROUND);
+        let config = self.latest_config();
+        let members = || self.members.iter().enumerate().filter(|(member, _)| config.contains(*member));
+        let oldest = members().map(|(_, me)| without_patch(me.version)).min();
+        let next = oldest.filter(|oldest| *oldest > known && members().all(|(_, me)| me.is_running()));
+        let round = (self.now + Span::nanos(1)).next_tick(Time::ZERO, VERSION_CHECK_INTERVAL);
         self.cluster_version = ClusterVersion { now: known, next: next.map(|version| (version, round)) };
     }
 }

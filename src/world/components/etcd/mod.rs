@@ -20,7 +20,7 @@ mod eager;
 mod election;
 mod faults;
 mod invariants;
-mod leading;
+mod leader_state;
 mod log;
 mod member;
 mod membership;
@@ -34,15 +34,15 @@ pub use faults::EtcdDisturbance;
 pub use invariants::Broken;
 pub use member::Ask;
 
-use self::clients::Waiting;
-use self::contact::End;
-use self::delays::{Settings, member_name};
-use self::invariants::History;
-use self::leading::{Flow, LeaderState};
+use self::clients::PendingWrite;
+use self::contact::StreamEnd;
+use self::delays::{EtcdSettings, member_rng_name};
+use self::invariants::SafetyHistory;
+use self::leader_state::{LeaderState, StreamState};
 use self::log::Index;
 use self::log::Term;
-use self::member::{Member, Process};
-use self::membership::{Changing, ClusterVersion, Config, Set};
+use self::member::{Member, ProcessState};
+use self::membership::{ClusterVersion, MemberConfig, MemberSet, PendingMemberChange};
 use crate::base::{Span, Time};
 use crate::world::behaviour::etcd_pre_vote;
 use crate::world::ids::{MasterId, RequestId};
@@ -126,23 +126,23 @@ pub enum EtcdEvent {
 /// The simulated etcd cluster: its members, their Raft logs and the pending writes.
 #[derive(Clone, Debug)]
 pub struct Etcd {
-    settings: Settings,
+    settings: EtcdSettings,
     members: Vec<Member>,
-    waiting: Vec<Waiting>,
+    waiting: Vec<PendingWrite>,
     /// Reusable buffer for the writes that one commit completes. Empty between commits.
     stored: Vec<(Index, Term, RequestId, bool)>,
     /// Reusable buffer for the highest log index that each member has acknowledged.
     matched: Vec<Index>,
-    history: History,
-    shown: Shown,
+    history: SafetyHistory,
+    shown: ReportedStatus,
     /// Every committed membership configuration, oldest first, with the index of the log entry that introduced it.
-    configs: Vec<(Index, Config)>,
+    configs: Vec<(Index, MemberConfig)>,
     /// The membership change that has been proposed but not yet committed, if any.
-    changing: Option<Changing>,
+    changing: Option<PendingMemberChange>,
     cluster_version: ClusterVersion,
     /// Bit mask of the voters that cannot reach any other voter. Their campaigns reach no peer, so they are computed on
     /// demand instead of being scheduled as events.
-    alone: Set,
+    alone: MemberSet,
     /// Pairs of members between which the network path is cut.
     cuts: Vec<(u8, u8)>,
     /// Whether all members have lost their data. No member can start until a snapshot is restored.
@@ -153,8 +153,8 @@ pub struct Etcd {
 
 /// The etcd status last reported to the rest of the simulation, kept to detect changes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Shown {
-    serving: Set,
+struct ReportedStatus {
+    serving: MemberSet,
     up: u32,
     voters: u32,
     leader: Option<(u8, Term)>,
@@ -173,7 +173,7 @@ impl Etcd {
     }
 
     fn build(spec: &EtcdSpec, members: u32, eager: bool, ctx: &mut Ctx<'_>) -> Etcd {
-        let settings = Settings::new(spec, ctx);
+        let settings = EtcdSettings::new(spec, ctx);
         let count = members.clamp(1, MEMBERS_MAX) as usize;
         let group = crate::base::Name::new("etcd");
         let leader = ctx.draw(Purpose::Placement, group, 0).below(count as u64) as usize;
@@ -184,11 +184,11 @@ impl Etcd {
             waiting: Vec::new(),
             stored: Vec::new(),
             matched: Vec::new(),
-            history: History::begin(leader, Config::of(count).voters, ctx.now),
-            configs: vec![(0, Config::of(count))],
+            history: SafetyHistory::initial(leader, MemberConfig::with_voters(count).voters, ctx.now),
+            configs: vec![(0, MemberConfig::with_voters(count))],
             changing: None,
             cluster_version: ClusterVersion::of(spec.from),
-            shown: Shown::default(),
+            shown: ReportedStatus::default(),
             cuts: Vec::new(),
             alone: 0,
             lost: false,
@@ -196,135 +196,136 @@ impl Etcd {
             now: ctx.now,
         };
         for index in 0..count {
-            let phase = ctx.now + ctx.draw(Purpose::Phase, member_name(index), 0).span_below(settings.tick);
-            let mut member = Member::steady(leader, phase, (spec.from, pre_vote), ctx.now);
-            member.redraw(index, &settings, ctx);
+            let phase = ctx.now + ctx.draw(Purpose::Phase, member_rng_name(index), 0).span_below(settings.tick);
+            let mut member = Member::initial_follower(leader, phase, (spec.from, pre_vote), ctx.now);
+            member.resample_election_timeout(index, &settings, ctx);
             etcd.members.push(member);
             ctx.note(Fact::MemberStarted { member: MasterId(index as u32) });
         }
-        etcd.crown(leader, ctx);
-        etcd.look_around(ctx);
-        etcd.shown.serving = etcd.serving();
+        etcd.set_initial_leader(leader, ctx);
+        etcd.refresh_connectivity(ctx);
+        etcd.shown.serving = etcd.serving_members();
         etcd.shown.voters = count as u32;
-        etcd.announce(ctx);
-        (0..count).for_each(|member| etcd.tick_on(member, ctx));
+        etcd.report_status_changes(ctx);
+        (0..count).for_each(|member| etcd.schedule_tick(member, ctx));
         etcd
     }
 
     /// Makes `leader` the established leader at the start of a run, with every follower up to date.
-    fn crown(&mut self, leader: usize, ctx: &mut Ctx<'_>) {
+    fn set_initial_leader(&mut self, leader: usize, ctx: &mut Ctx<'_>) {
         let rounds = u64::from(self.settings.election);
         let mut leading = LeaderState::new(ctx.now, 1, self.members.len());
-        leading.lead_in = ctx.draw(Purpose::Phase, member_name(leader), u64::MAX).below(rounds) as u32;
+        leading.lead_in = ctx.draw(Purpose::Phase, member_rng_name(leader), u64::MAX).below(rounds) as u32;
         for stream in &mut leading.streams {
-            stream.flow = Flow::Flowing;
+            stream.flow = StreamState::Flowing;
             stream.matched = 1;
             stream.counted = 1;
             stream.active = ctx.now + Span::nanos(1);
         }
-        leading.streams[leader].flow = Flow::Gone;
-        self.members[leader].role = member::Role::Leader;
+        leading.streams[leader].flow = StreamState::Gone;
+        self.members[leader].role = member::RaftRole::Leader;
         self.members[leader].elapsed = leading.lead_in;
         self.members[leader].leading = Some(leading);
     }
 
     /// Handles one internal etcd event.
     pub fn step(&mut self, event: EtcdEvent, ctx: &mut Ctx<'_>) {
-        self.settle(ctx);
+        self.replay_isolated_timeouts(ctx);
         match event {
             EtcdEvent::Campaign { member, alarm }
                 if self.alone == 0 && self.members[usize::from(member)].alarm != alarm =>
             {
                 return;
             }
-            EtcdEvent::Campaign { member, alarm } => self.election_timeout(member.into(), alarm, ctx),
-            EtcdEvent::Voted { member, term } => self.voted(member.into(), term, ctx),
-            EtcdEvent::Asked { from, to, ask, term } => self.asked(from.into(), to.into(), ask, term, ctx),
-            EtcdEvent::Saved { .. } => self.saved(event, ctx),
+            EtcdEvent::Campaign { member, alarm } => self.on_election_timeout(member.into(), alarm, ctx),
+            EtcdEvent::Voted { member, term } => self.on_own_vote_persisted(member.into(), term, ctx),
+            EtcdEvent::Asked { from, to, ask, term } => self.on_vote_request(from.into(), to.into(), ask, term, ctx),
+            EtcdEvent::Saved { .. } => self.on_vote_persisted(event, ctx),
             EtcdEvent::Answered { from, to, ask, term, granted } => {
-                self.answered(from.into(), to.into(), (ask, term), granted, ctx)
+                self.on_vote_response(from.into(), to.into(), (ask, term), granted, ctx)
             }
-            EtcdEvent::Higher { to, term } => self.higher(to.into(), term, ctx),
-            EtcdEvent::Probed { from, to, term } => self.probed(from.into(), to.into(), term, ctx),
-            EtcdEvent::Joined { from, to, term } => self.joined(from.into(), to.into(), term, ctx),
+            EtcdEvent::Higher { to, term } => self.on_higher_term(to.into(), term, ctx),
+            EtcdEvent::Probed { from, to, term } => self.on_first_append(from.into(), to.into(), term, ctx),
+            EtcdEvent::Joined { from, to, term } => self.finish_catch_up(from.into(), to.into(), term, ctx),
             EtcdEvent::Committed { member, alarm } => {
-                let steady = self.is_steady();
-                self.commit_due(member.into(), alarm, ctx);
+                let steady = self.is_status_stable();
+                self.on_commit_timer(member.into(), alarm, ctx);
                 if steady {
-                    return self.watch_leaders(ctx.now);
+                    return self.check_leader_append_only(ctx.now);
                 }
             }
-            EtcdEvent::Check { member, alarm } => self.check_due(member.into(), alarm, ctx),
-            EtcdEvent::Expired { request } => self.expired(request, ctx),
-            EtcdEvent::Advance { member, start } => self.advance(member.into(), start, ctx),
-            EtcdEvent::Drained { member, start } => self.drained(member.into(), start, ctx),
-            EtcdEvent::HandOver { to, term } => self.hand_over(to.into(), term, ctx),
-            EtcdEvent::Leaving { member, start, polls } => self.leaving(member.into(), start, polls, ctx),
-            EtcdEvent::Exit { member, start } => self.exit(member.into(), start, ctx),
-            EtcdEvent::Expelled { member, start } => self.expelled(member.into(), start, ctx),
-            EtcdEvent::TransferLate { member, term } => self.transfer_late(member.into(), term),
-            EtcdEvent::Tick { member, start } => self.tick(member.into(), start, ctx),
-            EtcdEvent::Beat { from, to, term, tick } => self.beat(from.into(), to.into(), term, tick, ctx),
-            EtcdEvent::BeatAnswered { from, to, term } => self.beat_answered(from.into(), to.into(), term, ctx),
+            EtcdEvent::Check { member, alarm } => self.on_quorum_check_timer(member.into(), alarm, ctx),
+            EtcdEvent::Expired { request } => self.on_write_timeout(request, ctx),
+            EtcdEvent::Advance { member, start } => self.fast_forward_election_timer(member.into(), start, ctx),
+            EtcdEvent::Drained { member, start } => self.finish_drain(member.into(), start, ctx),
+            EtcdEvent::HandOver { to, term } => self.on_leadership_transfer(to.into(), term, ctx),
+            EtcdEvent::Leaving { member, start, polls } => self.poll_leader_transfer(member.into(), start, polls, ctx),
+            EtcdEvent::Exit { member, start } => self.finish_shutdown(member.into(), start, ctx),
+            EtcdEvent::Expelled { member, start } => self.stop_removed_member(member.into(), start, ctx),
+            EtcdEvent::TransferLate { member, term } => self.on_transfer_timeout(member.into(), term),
+            EtcdEvent::Tick { member, start } => self.on_tick(member.into(), start, ctx),
+            EtcdEvent::Beat { from, to, term, tick } => self.on_heartbeat(from.into(), to.into(), term, tick, ctx),
+            EtcdEvent::BeatAnswered { from, to, term } => self.on_heartbeat_response(from.into(), to.into(), term, ctx),
             EtcdEvent::Appended { from, to, term, index } => {
-                self.appended(from.into(), to.into(), term, index, ctx);
+                self.on_append(from.into(), to.into(), term, index, ctx);
             }
-            EtcdEvent::Acked { from, to, term, index } => self.acked(from.into(), to.into(), term, index, ctx),
+            EtcdEvent::Acked { from, to, term, index } => self.on_append_ack(from.into(), to.into(), term, index, ctx),
         }
-        self.announce(ctx);
+        self.report_status_changes(ctx);
     }
 
     /// Submits a write to `member`. Exactly one `EtcdNotice::Stored` eventually reports the outcome. If the write is
     /// reported as failed but is committed later, `EtcdNotice::StoredLate` follows. `request` may be reused only once
     /// neither notice can still arrive.
     pub fn propose(&mut self, member: MasterId, request: RequestId, ctx: &mut Ctx<'_>) {
-        self.settle(ctx);
-        self.accept(member.0 as usize, request, ctx);
-        // A proposal changes the reported status only if `settle` replayed the campaigns of isolated members.
+        self.replay_isolated_timeouts(ctx);
+        self.accept_write(member.0 as usize, request, ctx);
+        // A proposal changes the reported status only if `replay_isolated_timeouts` replayed the campaigns of isolated
+        // members.
         if self.alone != 0 {
-            self.announce(ctx);
+            self.report_status_changes(ctx);
         }
     }
 
     /// Returns whether a commit cannot change the reported cluster status: every member is either serving or stopped,
     /// none is isolated, and no membership change is pending.
-    fn is_steady(&self) -> bool {
+    fn is_status_stable(&self) -> bool {
         let serves = |(member, me): (usize, &Member)| match me.process {
-            Process::Up => self.shown.serving & (1 << member) != 0,
-            Process::Draining | Process::Leaving => false,
-            Process::Down => true,
+            ProcessState::Up => self.shown.serving & (1 << member) != 0,
+            ProcessState::Draining | ProcessState::Leaving => false,
+            ProcessState::Down => true,
         };
         self.changing.is_none() && self.alone == 0 && self.members.iter().enumerate().all(serves)
     }
 
     /// Sends a signal to the member's process. A power loss is modelled as a link failure plus SIGKILL.
     pub fn signal(&mut self, member: MasterId, signal: Signal, ctx: &mut Ctx<'_>) {
-        self.settle(ctx);
-        self.let_go(member);
+        self.replay_isolated_timeouts(ctx);
+        self.cancel_start_after_repair(member);
         match signal {
-            Signal::Term => self.terminate(member.0 as usize, ctx),
+            Signal::Term => self.on_sigterm(member.0 as usize, ctx),
             Signal::Kill => self.kill(member.0 as usize, ctx),
         }
-        self.announce(ctx);
+        self.report_status_changes(ctx);
     }
 
     /// Starts the member's process with its existing data. If the process is still running, it is killed first.
     pub fn start(&mut self, member: MasterId, version: crate::base::Version, ctx: &mut Ctx<'_>) {
-        self.settle(ctx);
-        self.begin(member.0 as usize, version, ctx);
-        self.announce(ctx);
+        self.replay_isolated_timeouts(ctx);
+        self.start_process(member.0 as usize, version, ctx);
+        self.report_status_changes(ctx);
     }
 
     /// Sets whether the other members can reach this member's node, for example after a link or power failure.
     pub fn linked(&mut self, member: MasterId, linked: bool, ctx: &mut Ctx<'_>) {
-        self.settle(ctx);
-        self.link(member.0 as usize, linked, ctx);
-        self.announce(ctx);
+        self.replay_isolated_timeouts(ctx);
+        self.set_network_link(member.0 as usize, linked, ctx);
+        self.report_status_changes(ctx);
     }
 
     /// Samples the fsync latency of a write on the member's disk, including any injected slow-disk fault.
-    fn fsync(&self, ctx: &Ctx<'_>, member: usize, disk: delays::Disk, ordinal: u64) -> Span {
-        self.settings.fsync(ctx, member, disk, ordinal).max(self.members[member].stall)
+    fn sample_fsync(&self, ctx: &Ctx<'_>, member: usize, disk: delays::DiskWriteKind, ordinal: u64) -> Span {
+        self.settings.fsync_delay(ctx, member, disk, ordinal).max(self.members[member].stall)
     }
 
     /// Sets whether an API server has watches open on this member. After SIGTERM, a member with no watches and no
@@ -332,29 +333,29 @@ impl Etcd {
     pub fn watched(&mut self, member: MasterId, watched: bool, ctx: &mut Ctx<'_>) {
         let Some(me) = self.members.get_mut(member.0 as usize).filter(|me| me.watched != watched) else { return };
         me.watched = watched;
-        self.settle(ctx);
-        self.announce(ctx);
+        self.replay_isolated_timeouts(ctx);
+        self.report_status_changes(ctx);
     }
 
     /// Returns whether this member can currently serve requests through a leader that has quorum.
     pub fn serves(&self, member: MasterId) -> bool {
-        (self.serving_now())(member)
+        (self.serving_predicate())(member)
     }
 
     /// Returns a predicate that tells whether a member can serve requests, as of this call.
-    pub(crate) fn serving_now(&self) -> impl Fn(MasterId) -> bool + use<> {
+    pub(crate) fn serving_predicate(&self) -> impl Fn(MasterId) -> bool + use<> {
         let serving = self.shown.serving;
         debug_assert_eq!(
             serving,
-            self.serving(),
+            self.serving_members(),
             "the set of serving etcd members changed without notifying the rest of the simulation"
         );
-        move |member| member.0 < Set::BITS && serving & (1 << member.0) != 0
+        move |member| member.0 < MemberSet::BITS && serving & (1 << member.0) != 0
     }
 
     /// Returns whether the member's process is running.
     pub fn is_running(&self, member: MasterId) -> bool {
-        self.members.get(member.0 as usize).is_some_and(Member::runs)
+        self.members.get(member.0 as usize).is_some_and(Member::is_running)
     }
 
     /// Returns the leader that a quorum can reach, and its Raft term.
@@ -364,43 +365,44 @@ impl Etcd {
 
     /// Returns each member's Raft term and the index of the last log entry that it has received by `now`.
     pub fn logs(&self, now: Time) -> impl Iterator<Item = (u64, u64)> + '_ {
-        self.members.iter().map(move |member| (member.hard.term.into(), member.log.arrived(now)))
+        self.members.iter().map(move |member| (member.hard.term.into(), member.log.received_index(now)))
     }
 
     /// Returns the quorum size of the configuration that this member knows. Stopped voters count too.
-    fn quorum(&self, member: usize) -> usize {
-        self.config(member).size() / 2 + 1
+    fn quorum_size(&self, member: usize) -> usize {
+        self.config_known_to(member).voter_count() / 2 + 1
     }
 
-    fn connected(&self, a: usize, b: usize) -> bool {
+    fn are_connected(&self, a: usize, b: usize) -> bool {
         let (one, other) = (&self.members[a], &self.members[b]);
-        let wired = self.linked_to(a, b) && !one.removed && !other.removed;
-        one.runs() && other.runs() && (a == b || wired)
+        let wired = self.has_network_path(a, b) && !one.removed && !other.removed;
+        one.is_running() && other.is_running() && (a == b || wired)
     }
 
     /// Returns the number of voters that this member can reach, including itself.
-    fn reach(&self, member: usize) -> usize {
-        let config = self.config(member);
-        (0..self.members.len()).filter(|other| config.votes(*other) && self.connected(member, *other)).count()
+    fn reachable_voters(&self, member: usize) -> usize {
+        let config = self.config_known_to(member);
+        (0..self.members.len()).filter(|other| config.is_voter(*other) && self.are_connected(member, *other)).count()
     }
 
     /// Returns the number of voters that are accepting this leader's heartbeats, including the leader itself.
-    fn heard(&self, leader: usize) -> usize {
-        let config = self.config(leader);
+    fn voters_following(&self, leader: usize) -> usize {
+        let config = self.config_known_to(leader);
         let Some(leading) = &self.members[leader].leading else { return 0 };
         let followers = leading.streams.iter().enumerate();
-        let hearing = followers.filter(|(member, stream)| config.votes(*member) && stream.hears()).count();
-        hearing + usize::from(config.votes(leader))
+        let hearing =
+            followers.filter(|(member, stream)| config.is_voter(*member) && stream.delivers_heartbeats()).count();
+        hearing + usize::from(config.is_voter(leader))
     }
 
     /// Returns the bit mask of the members that can currently serve requests.
-    fn serving(&self) -> Set {
+    fn serving_members(&self) -> MemberSet {
         let all = || 0..self.members.len();
-        all().filter(|leader| self.carries(*leader)).fold(0, |set, leader| {
-            let config = self.config(leader);
+        all().filter(|leader| self.is_serving_leader(*leader)).fold(0, |set, leader| {
+            let config = self.config_known_to(leader);
             let served = |member: &usize| {
-                self.members[*member].process == Process::Up
-                    && config.votes(*member)
+                self.members[*member].process == ProcessState::Up
+                    && config.is_voter(*member)
                     && self.leader_of(*member) == Some(leader)
             };
             all().filter(served).fold(set, |set, member| set | 1 << member)
@@ -408,38 +410,40 @@ impl Etcd {
     }
 
     /// Returns whether the member is a leader that a quorum follows and that has committed an entry of its own term.
-    fn carries(&self, leader: usize) -> bool {
+    fn is_serving_leader(&self, leader: usize) -> bool {
         let Some(leading) = &self.members[leader].leading else { return false };
-        self.members[leader].commit >= leading.first && self.heard(leader) >= self.quorum(leader)
+        self.members[leader].commit >= leading.first && self.voters_following(leader) >= self.quorum_size(leader)
     }
 
     /// Returns the member itself if it is the leader, or else the leader whose heartbeats it receives.
     fn leader_of(&self, member: usize) -> Option<usize> {
-        if self.members[member].leads() {
+        if self.members[member].is_leader() {
             return Some(member);
         }
         let lead = usize::from(self.members[member].lead?);
-        let hears = self.members[lead].leading.as_ref().is_some_and(|leading| leading.streams[member].hears());
+        let hears =
+            self.members[lead].leading.as_ref().is_some_and(|leading| leading.streams[member].delivers_heartbeats());
         (hears && self.members[lead].hard.term == self.members[member].hard.term).then_some(lead)
     }
 
     /// Returns the leader with the highest term among those that can reach a quorum, and that term.
     fn effective_leader(&self) -> Option<(u8, Term)> {
-        let leaders = (0..self.members.len()).filter(|m| self.members[*m].leads() && self.reach(*m) >= self.quorum(*m));
+        let leaders = (0..self.members.len())
+            .filter(|m| self.members[*m].is_leader() && self.reachable_voters(*m) >= self.quorum_size(*m));
         leaders.map(|m| (m as u8, self.members[m].hard.term)).max_by_key(|(_, term)| *term)
     }
 
     /// Reports changes of leader, quorum and serving members to the rest of the simulation. Also ends shutdown waits
     /// that have no clients left.
-    fn announce(&mut self, ctx: &mut Ctx<'_>) {
+    fn report_status_changes(&mut self, ctx: &mut Ctx<'_>) {
         self.now = ctx.now;
-        self.end_drains(ctx);
-        self.watch_leaders(ctx.now);
-        let group = self.newest();
-        let is_up = |(member, me): &(usize, &Member)| group.votes(*member) && me.runs() && me.linked;
+        self.finish_idle_drains(ctx);
+        self.check_leader_append_only(ctx.now);
+        let group = self.latest_config();
+        let is_up = |(member, me): &(usize, &Member)| group.is_voter(*member) && me.is_running() && me.linked;
         let up = self.members.iter().enumerate().filter(is_up).count() as u32;
-        let voters = group.size() as u32;
-        let shown = Shown { serving: self.serving(), up, voters, leader: self.effective_leader() };
+        let voters = group.voter_count() as u32;
+        let shown = ReportedStatus { serving: self.serving_members(), up, voters, leader: self.effective_leader() };
         let before = std::mem::replace(&mut self.shown, shown);
         if before == shown {
             return;
@@ -463,11 +467,11 @@ impl Etcd {
         }
     }
 
-    fn push(&self, after: Span, event: EtcdEvent, ctx: &mut Ctx<'_>) {
+    fn schedule_after(&self, after: Span, event: EtcdEvent, ctx: &mut Ctx<'_>) {
         ctx.after(after, Event::Etcd(event));
     }
 
-    fn push_at(&self, at: Time, event: EtcdEvent, ctx: &mut Ctx<'_>) {
+    fn schedule_at(&self, at: Time, event: EtcdEvent, ctx: &mut Ctx<'_>) {
         ctx.at(at, Event::Etcd(event));
     }
 }

@@ -5,11 +5,13 @@
 
 use std::cmp::Reverse;
 
-use super::delays::{CATCH_UP_ENTRIES, CATCH_UP_PER_ENTRY, Disk, Leg, SNAPSHOT};
-use super::leading::{Ack, Flow};
+use super::delays::{
+    CATCH_UP_PER_ENTRY, DiskWriteKind, MessageKind, SNAPSHOT_CATCH_UP_ENTRIES, SNAPSHOT_TRANSFER_TIME,
+};
+use super::leader_state::{Ack, StreamState};
 use super::log::{Index, Term};
-use super::member::Role;
-use super::membership::Config;
+use super::member::RaftRole;
+use super::membership::MemberConfig;
 use super::{Etcd, EtcdEvent};
 use crate::base::{Span, Time};
 use crate::world::messages::effects::Ctx;
@@ -17,140 +19,142 @@ use crate::world::messages::effects::Ctx;
 impl Etcd {
     /// Handles the leader's first message to member `to`, which either becomes its follower and starts catching up, or
     /// replies with a newer term.
-    pub(super) fn probed(&mut self, from: usize, to: usize, term: Term, ctx: &mut Ctx<'_>) {
+    pub(super) fn on_first_append(&mut self, from: usize, to: usize, term: Term, ctx: &mut Ctx<'_>) {
         let leader = &self.members[from];
-        let probing = leader.leading.as_ref().is_some_and(|leading| leading.streams[to].flow == Flow::Probing);
-        if leader.hard.term != term || !probing || !self.connected(from, to) {
+        let probing = leader.leading.as_ref().is_some_and(|leading| leading.streams[to].flow == StreamState::Probing);
+        if leader.hard.term != term || !probing || !self.are_connected(from, to) {
             return;
         }
         let mine = self.members[to].hard.term;
         if mine > term {
-            let delay = self.settings.wire(ctx, to, from, Leg::Higher, u64::from(mine));
-            return self.push(delay, EtcdEvent::Higher { to: from as u8, term: mine }, ctx);
+            let delay = self.settings.network_delay(ctx, to, from, MessageKind::Higher, u64::from(mine));
+            return self.schedule_after(delay, EtcdEvent::Higher { to: from as u8, term: mine }, ctx);
         }
         let me = &mut self.members[to];
-        if term > mine || me.role != Role::Follower || me.lead != Some(from as u8) {
+        if term > mine || me.role != RaftRole::Follower || me.lead != Some(from as u8) {
             self.become_follower(to, term, Some(from), ctx);
         } else {
-            me.hear(ctx.now);
+            me.reset_election_timer(ctx.now);
         }
-        let answer = self.settings.wire(ctx, to, from, Leg::BeatAck, (u64::from(term) << 32) + u64::from(mine));
-        let wait = self.catch_up(from, to, ctx);
+        let answer =
+            self.settings.network_delay(ctx, to, from, MessageKind::BeatAck, (u64::from(term) << 32) + u64::from(mine));
+        let wait = self.catch_up_time(from, to, ctx);
         if let Some(leading) = &mut self.members[from].leading {
-            leading.streams[to].flow = Flow::Joining;
+            leading.streams[to].flow = StreamState::Joining;
             leading.streams[to].accepted = ctx.now;
             leading.streams[to].active = ctx.now + answer;
         }
-        self.arm(to, ctx);
-        self.push(wait, EtcdEvent::Joined { from: from as u8, to: to as u8, term }, ctx);
-        self.place_blocked(to, ctx);
+        self.reschedule_election_timer(to, ctx);
+        self.schedule_after(wait, EtcdEvent::Joined { from: from as u8, to: to as u8, term }, ctx);
+        self.forward_blocked_writes(to, ctx);
     }
 
     /// Returns how long follower `to` takes to catch up with the leader's log: zero if it is up to date, otherwise one
     /// round trip to find where the logs diverge, plus the transfer of the missing entries or a snapshot.
-    fn catch_up(&self, leader: usize, to: usize, ctx: &Ctx<'_>) -> Span {
+    fn catch_up_time(&self, leader: usize, to: usize, ctx: &Ctx<'_>) -> Span {
         let (mine, theirs) = (&self.members[leader], &self.members[to]);
         let first = mine.leading.as_ref().map_or(0, |leading| leading.first);
-        let same = mine.log.common(&theirs.log);
-        let behind = mine.log.last().saturating_sub(same);
+        let same = mine.log.common_prefix_end(&theirs.log);
+        let behind = mine.log.last_index().saturating_sub(same);
         if same + 1 >= first && behind <= 1 {
             return Span::ZERO;
         }
-        let key = mine.log.last();
-        let search =
-            self.settings.wire(ctx, to, leader, Leg::Ack, key) + self.settings.wire(ctx, leader, to, Leg::Append, key);
-        let transfer = if behind > CATCH_UP_ENTRIES { SNAPSHOT } else { CATCH_UP_PER_ENTRY * behind };
+        let key = mine.log.last_index();
+        let search = self.settings.network_delay(ctx, to, leader, MessageKind::Ack, key)
+            + self.settings.network_delay(ctx, leader, to, MessageKind::Append, key);
+        let transfer =
+            if behind > SNAPSHOT_CATCH_UP_ENTRIES { SNAPSHOT_TRANSFER_TIME } else { CATCH_UP_PER_ENTRY * behind };
         search + transfer
     }
 
     /// Completes a follower's catch-up. From now on, the leader sends it each new entry immediately.
-    pub(super) fn joined(&mut self, from: usize, to: usize, term: Term, ctx: &mut Ctx<'_>) {
+    pub(super) fn finish_catch_up(&mut self, from: usize, to: usize, term: Term, ctx: &mut Ctx<'_>) {
         let follower = &self.members[to];
-        let follows = follower.hard.term == term && follower.lead == Some(from as u8) && self.connected(from, to);
+        let follows = follower.hard.term == term && follower.lead == Some(from as u8) && self.are_connected(from, to);
         let joining =
-            self.members[from].leading.as_ref().is_some_and(|leading| leading.streams[to].flow == Flow::Joining);
+            self.members[from].leading.as_ref().is_some_and(|leading| leading.streams[to].flow == StreamState::Joining);
         if !follows || !joining || self.members[from].hard.term != term {
             return;
         }
         let source = self.members[from].log.clone();
-        let upto = source.arrived(ctx.now);
-        let fsync = self.fsync(ctx, to, Disk::CatchUp, upto);
+        let upto = source.received_index(ctx.now);
+        let fsync = self.sample_fsync(ctx, to, DiskWriteKind::CatchUp, upto);
         let me = &mut self.members[to];
         // The follower must also persist its new term before it acknowledges.
         let saved = me.disk.last().map_or(ctx.now, |(_, durable)| *durable).max(ctx.now);
-        let written = (ctx.now + fsync).max(me.log.durable_tail()).max(saved);
-        me.log.adopt(&source, upto, ctx.now, written);
-        me.hear(ctx.now);
-        let durable = me.log.durable_from(upto).max(saved);
+        let written = (ctx.now + fsync).max(me.log.last_durable_at()).max(saved);
+        me.log.copy_from(&source, upto, ctx.now, written);
+        me.reset_election_timer(ctx.now);
+        let durable = me.log.durable_at(upto).max(saved);
         let commit = self.members[from].commit.min(upto);
-        self.learn_commit(to, commit, ctx);
-        let at = durable + self.settings.wire(ctx, to, from, Leg::Ack, upto);
+        self.advance_commit_index(to, commit, ctx);
+        let at = durable + self.settings.network_delay(ctx, to, from, MessageKind::Ack, upto);
         if let Some(leading) = &mut self.members[from].leading {
             let stream = &mut leading.streams[to];
-            stream.flow = Flow::Flowing;
+            stream.flow = StreamState::Flowing;
             stream.matched = 0;
             stream.counted = 0;
             stream.acks = vec![Ack { index: upto, durable, at }];
             stream.tail = ctx.now;
         }
-        self.acked_at(from, to, term, upto, at, ctx);
-        for (index, sent) in source.coming(upto) {
-            self.send(from, to, index, sent, ctx);
+        self.schedule_eager_ack(from, to, term, upto, at, ctx);
+        for (index, sent) in source.entries_in_transit(upto) {
+            self.send_entry(from, to, index, sent, ctx);
         }
-        self.arm_leader(from, ctx);
+        self.reschedule_leader_timers(from, ctx);
     }
 
     /// Returns the three delays of replicating entry `index` to member `to`: delivery, fsync and acknowledgement.
     #[inline]
-    fn delays(&mut self, leader: usize, to: usize, index: Index, ctx: &Ctx<'_>) -> [Span; 3] {
+    fn replication_delays(&mut self, leader: usize, to: usize, index: Index, ctx: &Ctx<'_>) -> [Span; 3] {
         let me = &mut self.members[to];
-        let [there, fsync, back] = self.settings.entry(ctx, (leader, to), index, &mut me.ahead);
+        let [there, fsync, back] = self.settings.replication_delays(ctx, (leader, to), index, &mut me.ahead);
         [there, fsync.max(me.stall), back]
     }
 
     /// Sends one log entry to a follower that has been sent all earlier entries.
-    fn send(&mut self, leader: usize, to: usize, index: Index, sent: Time, ctx: &mut Ctx<'_>) {
+    fn send_entry(&mut self, leader: usize, to: usize, index: Index, sent: Time, ctx: &mut Ctx<'_>) {
         let term = self.members[leader].hard.term;
-        let [there, fsync, back] = self.delays(leader, to, index, ctx);
+        let [there, fsync, back] = self.replication_delays(leader, to, index, ctx);
         let Some(leading) = &mut self.members[leader].leading else { return };
         let stream = &mut leading.streams[to];
         let before = stream.acks.last().map_or(Time::ZERO, |ack| ack.at);
         let arrives = (sent + there).max(stream.tail);
         stream.tail = arrives;
         let log = &mut self.members[to].log;
-        let durable = (arrives + fsync).max(log.durable_tail());
+        let durable = (arrives + fsync).max(log.last_durable_at());
         log.append(term, arrives, durable);
-        log.prune(ctx.now);
+        log.prune_write_times(ctx.now);
         let at = (durable + back).max(before);
         if let Some(leading) = &mut self.members[leader].leading {
-            leading.streams[to].prune(ctx.now);
+            leading.streams[to].prune_acks(ctx.now);
             leading.streams[to].acks.push(Ack { index, durable, at });
         }
         if self.eager {
             let (from, to) = (leader as u8, to as u8);
-            self.push_at(arrives, EtcdEvent::Appended { from, to, term, index }, ctx);
+            self.schedule_at(arrives, EtcdEvent::Appended { from, to, term, index }, ctx);
         }
-        self.acked_at(leader, to, term, index, at, ctx);
+        self.schedule_eager_ack(leader, to, term, index, at, ctx);
     }
 
-    fn acked_at(&self, leader: usize, from: usize, term: Term, index: Index, at: Time, ctx: &mut Ctx<'_>) {
+    fn schedule_eager_ack(&self, leader: usize, from: usize, term: Term, index: Index, at: Time, ctx: &mut Ctx<'_>) {
         if self.eager {
-            self.push_at(at, EtcdEvent::Acked { from: from as u8, to: leader as u8, term, index }, ctx);
+            self.schedule_at(at, EtcdEvent::Acked { from: from as u8, to: leader as u8, term, index }, ctx);
         }
     }
 
     /// In the eager test mode, schedules the leader's own acknowledgement of an entry for when the entry is on its
     /// disk.
-    pub(super) fn own_entry(&self, leader: usize, index: Index, durable: Time, ctx: &mut Ctx<'_>) {
-        self.acked_at(leader, leader, self.members[leader].hard.term, index, durable, ctx);
+    pub(super) fn schedule_own_ack(&self, leader: usize, index: Index, durable: Time, ctx: &mut Ctx<'_>) {
+        self.schedule_eager_ack(leader, leader, self.members[leader].hard.term, index, durable, ctx);
     }
 
     /// Appends a proposal from member `origin` to the leader's log and sends it to every caught-up follower. Returns
     /// the entry's index and term.
-    pub(super) fn append(&mut self, leader: usize, origin: usize, ctx: &mut Ctx<'_>) -> (Index, Term) {
-        let index = self.members[leader].log.last() + 1;
-        let forward = self.settings.wire(ctx, origin, leader, Leg::Forward, index);
-        let [_, fsync, _] = self.delays(leader, leader, index, ctx);
+    pub(super) fn append_proposal(&mut self, leader: usize, origin: usize, ctx: &mut Ctx<'_>) -> (Index, Term) {
+        let index = self.members[leader].log.last_index() + 1;
+        let forward = self.settings.network_delay(ctx, origin, leader, MessageKind::Forward, index);
+        let [_, fsync, _] = self.replication_delays(leader, leader, index, ctx);
         let me = &mut self.members[leader];
         let term = me.hard.term;
         let mut arrives = ctx.now + forward;
@@ -158,17 +162,17 @@ impl Etcd {
             arrives = arrives.max(leading.gate);
             leading.gate = arrives;
         }
-        me.log.prune(ctx.now);
-        let durable = (arrives + fsync).max(me.log.durable_tail());
+        me.log.prune_write_times(ctx.now);
+        let durable = (arrives + fsync).max(me.log.last_durable_at());
         me.log.append(term, arrives, durable);
-        self.own_entry(leader, index, durable, ctx);
+        self.schedule_own_ack(leader, index, durable, ctx);
         for to in 0..self.members.len() {
-            let flows = |leading: &super::leading::LeaderState| leading.streams[to].flow == Flow::Flowing;
+            let flows = |leading: &super::leader_state::LeaderState| leading.streams[to].flow == StreamState::Flowing;
             if self.members[leader].leading.as_ref().is_some_and(flows) {
-                self.send(leader, to, index, arrives, ctx);
+                self.send_entry(leader, to, index, arrives, ctx);
             }
         }
-        self.arm_commit(leader, ctx);
+        self.schedule_commit(leader, ctx);
         (index, term)
     }
 
@@ -177,12 +181,12 @@ impl Etcd {
     pub(super) fn commit_time(&self, leader: usize, index: Index) -> Time {
         let Some(leading) = &self.members[leader].leading else { return Time::NEVER };
         let index = index.max(leading.first);
-        let config = self.config(leader);
+        let config = self.config_known_to(leader);
         let held_from = |member: usize| match member == leader {
-            true => self.members[leader].log.durable_from(index),
-            false => leading.streams[member].acked_from(index),
+            true => self.members[leader].log.durable_at(index),
+            false => leading.streams[member].ack_arrival(index),
         };
-        config.by_majority(held_from).unwrap_or(Time::NEVER).max(self.own_disk(leader, index))
+        config.quorum_value(held_from).unwrap_or(Time::NEVER).max(self.leader_disk_ready_at(leader, index))
     }
 
     /// Returns whether the leader will commit entry `index` by `deadline` if nothing changes.
@@ -196,16 +200,16 @@ impl Etcd {
     /// blocked on its disk processes no commits (etcd `server/etcdserver/raft.go`, `start`: `Save` runs between two
     /// `Ready` batches). Returns zero without a slow-disk fault, because the quorum's acknowledgements then arrive
     /// later anyway.
-    fn own_disk(&self, leader: usize, index: Index) -> Time {
+    fn leader_disk_ready_at(&self, leader: usize, index: Index) -> Time {
         let me = &self.members[leader];
-        if me.stall == Span::ZERO { Time::ZERO } else { me.log.durable_from(index) }
+        if me.stall == Span::ZERO { Time::ZERO } else { me.log.durable_at(index) }
     }
 
     /// Schedules the event for the leader's next commit, unless one is already scheduled.
-    pub(super) fn arm_commit(&mut self, leader: usize, ctx: &mut Ctx<'_>) {
+    pub(super) fn schedule_commit(&mut self, leader: usize, ctx: &mut Ctx<'_>) {
         let me = &self.members[leader];
         let Some(leading) = &me.leading else { return };
-        if self.eager || leading.next_commit.is_some() || me.commit >= me.log.last() {
+        if self.eager || leading.next_commit.is_some() || me.commit >= me.log.last_index() {
             return;
         }
         let index = me.commit + 1;
@@ -214,7 +218,7 @@ impl Etcd {
             return;
         }
         let event = EtcdEvent::Committed { member: leader as u8, alarm: leading.alarm };
-        self.push_at(at, event, ctx);
+        self.schedule_at(at, event, ctx);
         if let Some(leading) = &mut self.members[leader].leading {
             leading.next_commit = Some((index, at));
         }
@@ -222,7 +226,7 @@ impl Etcd {
 
     /// Handles the leader's commit timer: commits the entries that a quorum has acknowledged and schedules the next
     /// commit.
-    pub(super) fn commit_due(&mut self, leader: usize, alarm: u32, ctx: &mut Ctx<'_>) {
+    pub(super) fn on_commit_timer(&mut self, leader: usize, alarm: u32, ctx: &mut Ctx<'_>) {
         let Some(leading) = &mut self.members[leader].leading else { return };
         if leading.alarm != alarm {
             return;
@@ -231,53 +235,53 @@ impl Etcd {
         let mut matched = std::mem::take(&mut self.matched);
         matched.resize(leading.streams.len(), 0);
         for (matched, stream) in matched.iter_mut().zip(&leading.streams) {
-            *matched = stream.matched_at(ctx.now);
+            *matched = stream.match_index_at(ctx.now);
         }
-        matched[leader] = self.members[leader].log.durable(ctx.now);
+        matched[leader] = self.members[leader].log.durable_index(ctx.now);
         self.commit_matched(leader, &matched, ctx);
         self.matched = matched;
-        self.arm_commit(leader, ctx);
+        self.schedule_commit(leader, ctx);
     }
 
     /// Commits the entries that a quorum has acknowledged. `matched` holds each member's highest acknowledged index.
     pub(super) fn commit_matched(&mut self, leader: usize, matched: &[Index], ctx: &mut Ctx<'_>) {
-        let config = self.config(leader);
+        let config = self.config_known_to(leader);
         let me = &self.members[leader];
-        let noted = if me.stall == Span::ZERO { Index::MAX } else { me.log.durable(ctx.now) };
-        let upto = agreed(config, matched).min(noted);
+        let noted = if me.stall == Span::ZERO { Index::MAX } else { me.log.durable_index(ctx.now) };
+        let upto = quorum_match_index(config, matched).min(noted);
         let Some(leading) = &me.leading else { return };
         if upto <= me.commit || upto < leading.first {
             return;
         }
         self.history.electorate = config.voters;
-        self.history.commit(leader, &me.log, upto, me.hard.term, ctx.now);
-        let change = self.change_committed(leader, upto);
-        self.learn_commit(leader, upto, ctx);
+        self.history.record_commit(leader, &me.log, upto, me.hard.term, ctx.now);
+        let change = self.apply_committed_change(leader, upto);
+        self.advance_commit_index(leader, upto, ctx);
         for to in 0..self.members.len() {
-            let flows = |leading: &super::leading::LeaderState| leading.streams[to].flow == Flow::Flowing;
+            let flows = |leading: &super::leader_state::LeaderState| leading.streams[to].flow == StreamState::Flowing;
             if self.members[leader].leading.as_ref().is_some_and(flows) {
-                self.learn_commit(to, upto, ctx);
+                self.advance_commit_index(to, upto, ctx);
             }
         }
-        self.store(leader, upto, ctx);
+        self.complete_writes(leader, upto, ctx);
         if let Some(change) = change {
-            self.changed(change, ctx);
+            self.on_membership_changed(change, ctx);
             // The membership change altered the quorum, and the new quorum may already have acknowledged later entries.
             self.commit_matched(leader, matched, ctx);
-            self.arm_leader(leader, ctx);
+            self.reschedule_leader_timers(leader, ctx);
         }
     }
 
-    fn learn_commit(&mut self, member: usize, upto: Index, ctx: &Ctx<'_>) {
+    fn advance_commit_index(&mut self, member: usize, upto: Index, ctx: &Ctx<'_>) {
         let me = &mut self.members[member];
         me.told = me.told.max(upto);
-        me.commit = me.committed(ctx.now);
+        me.commit = me.commit_index(ctx.now);
     }
 }
 
 /// Returns the highest log index that a quorum of voters has acknowledged. A newly added member that is missing from
 /// `matched` counts as 0.
-fn agreed(config: Config, matched: &[Index]) -> Index {
-    let held = config.by_majority(|member| Reverse(matched.get(member).copied().unwrap_or(0)));
+fn quorum_match_index(config: MemberConfig, matched: &[Index]) -> Index {
+    let held = config.quorum_value(|member| Reverse(matched.get(member).copied().unwrap_or(0)));
     held.map_or(0, |Reverse(index)| index)
 }

@@ -5,34 +5,34 @@
 //! term so that each term has only one leader within a run.
 
 use super::Etcd;
-use super::invariants::History;
-use super::log::Log;
-use super::member::{Hard, Member};
-use super::membership::{ClusterVersion, Config};
+use super::invariants::SafetyHistory;
+use super::log::RaftLog;
+use super::member::{HardState, Member};
+use super::membership::{ClusterVersion, MemberConfig};
 use crate::world::messages::effects::Ctx;
 
 impl Etcd {
     /// Stops all members and marks their data as lost. No member can start until `restore` is called.
     pub fn lose(&mut self, ctx: &mut Ctx<'_>) {
-        self.settle(ctx);
+        self.replay_isolated_timeouts(ctx);
         (0..self.members.len()).for_each(|member| self.kill(member, ctx));
         self.lost = true;
-        self.announce(ctx);
+        self.report_status_changes(ctx);
     }
 
     /// Stops all members and replaces their data with a snapshot, forming a new cluster. Does not start any member.
     pub fn restore(&mut self, ctx: &mut Ctx<'_>) {
-        self.settle(ctx);
+        self.replay_isolated_timeouts(ctx);
         (0..self.members.len()).for_each(|member| self.kill(member, ctx));
-        let Config { voters, learners } = self.newest();
-        let config = Config { voters: voters | learners, learners: 0 };
+        let MemberConfig { voters, learners } = self.latest_config();
+        let config = MemberConfig { voters: voters | learners, learners: 0 };
         let term = self.members.iter().map(|member| member.hard.term).max().unwrap_or(1);
-        let hard = Hard { term, vote: None };
+        let hard = HardState { term, vote: None };
         for (index, member) in self.members.iter_mut().enumerate() {
             let old = std::mem::replace(member, Member::absent(ctx.now));
-            let mut log = Log::default();
+            let mut log = RaftLog::default();
             log.append(term, ctx.now, ctx.now);
-            let removed = !config.has(index);
+            let removed = !config.contains(index);
             let (alarm, starts) = (old.alarm + 1, old.starts);
             let same =
                 Member { linked: old.linked, watched: old.watched, version: old.version, ..Member::absent(ctx.now) };
@@ -42,9 +42,9 @@ impl Etcd {
         let oldest = self.members.iter().filter(|member| !member.removed).map(|member| member.version).min();
         self.cluster_version = ClusterVersion::of(oldest.unwrap_or_default());
         self.configs = vec![(0, config)];
-        self.history = History::restored(term, config.voters, ctx.now);
+        self.history = SafetyHistory::after_restore(term, config.voters, ctx.now);
         (self.changing, self.alone, self.lost) = (None, 0, false);
         self.waiting.clear();
-        self.announce(ctx);
+        self.report_status_changes(ctx);
     }
 }

@@ -1,16 +1,16 @@
 //! Simulated kubelets, one per node.
 //!
 //! `start` starts a pod (pod worker, sandbox, image, container), and `probing` and `status` monitor it. `restart`
-//! handles container exits, while `stop` and `reclaim` handle pod deletion. `machine` covers the lifecycle of the
+//! handles container exits, while `stop` and `reclaim` handle pod deletion. `lifecycle` covers the lifecycle of the
 //! kubelet process: boot, restart and power loss.
 //!
 //! Periodic loops are not simulated tick by tick. When state changes, the next PLEG (pod lifecycle event generator)
 //! relist, probe or status sync is computed from its phase and period.
 
-mod doom;
+mod cni;
+mod crash_loop;
 mod faults;
-mod machine;
-mod plugin;
+mod lifecycle;
 mod probes;
 mod probing;
 mod pulls;
@@ -27,13 +27,13 @@ mod worker;
 mod workers;
 
 #[cfg(test)]
-mod bench;
-#[cfg(test)]
 mod chaos;
+#[cfg(test)]
+mod harness;
 #[cfg(test)]
 mod tests;
 
-use crate::base::room::push_short;
+use crate::base::vec_growth::push_to_short_vec;
 use crate::base::{Id, IdVec, Name, Span, Time};
 use crate::world::ids::{ClientId, NodeId, PodId, PoolId};
 use crate::world::messages::effects::{Ctx, Notice, Outcome};
@@ -41,10 +41,10 @@ use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
 use crate::world::store::{Phase, PodObject, Revision, Touched};
 pub use faults::{Doomed, KubeletDisturbance, Registry};
-use machine::Kubelet;
-pub use machine::KubeletFlaw;
-use worker::{Stage, Worker};
-use workers::Workers;
+use lifecycle::Kubelet;
+pub use lifecycle::KubeletFlaw;
+use worker::{PodWorker, WorkerStage};
+use workers::PodWorkers;
 
 /// A notification from a kubelet to other simulated components about its pods or its node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,7 +79,7 @@ pub enum KubeletEvent {
     Answer {
         /// The node whose kubelet sent the request.
         node: NodeId,
-        /// Identifies the request: a pod id, `TOKEN_REGISTER` or `TOKEN_NODE`.
+        /// Identifies the request: a pod id, `TOKEN_REGISTER` or `TOKEN_NODE_STATUS`.
         token: u32,
         /// Success, or the API error.
         result: Outcome,
@@ -160,7 +160,7 @@ pub enum KubeletEvent {
 #[derive(Clone, Debug)]
 pub struct Kubelets {
     nodes: IdVec<NodeId, Kubelet>,
-    workers: Workers,
+    workers: PodWorkers,
     /// Whether to model CPU contention between nodes. True if any workload sets `latency_busy`.
     share_processors: bool,
     /// Whether the CNI plugin is simulated as a workload with a pod on each node.
@@ -176,7 +176,7 @@ impl Kubelets {
     pub fn new() -> Kubelets {
         Kubelets {
             nodes: IdVec::new(),
-            workers: Workers::default(),
+            workers: PodWorkers::default(),
             share_processors: false,
             cni: false,
             registry: Registry::Slower(1),
@@ -205,18 +205,18 @@ impl Kubelets {
     /// and `pods` have been running for a long time. Pods that are still Pending go through normal startup.
     pub fn begin(&mut self, node: NodeId, pods: &[PodId], ctx: &mut Ctx<'_>) {
         let version = ctx.store.nodes().now(node).version;
-        self.nodes[node].begin_run(version, ctx);
+        self.nodes[node].init_as_running(version, ctx);
         for pod in pods {
             let object = ctx.store.pods().now(*pod);
             if object.phase == Phase::Pending {
-                self.adopt(node, *pod, &object, ctx);
+                self.create_pod_worker(node, *pod, &object, ctx);
                 continue;
             }
             self.nodes[node].remember_image(object.app);
-            push_short(&mut self.nodes[node].pods, *pod);
+            push_to_short_vec(&mut self.nodes[node].pods, *pod);
             let (posted, unhealthy) = ((object.phase, object.ready), !object.ready);
-            self.workers.insert(*pod, Worker { posted, unhealthy, ..Worker::long_running(node) });
-            self.workers.rest(*pod, &ctx.spec.apps[object.app], ctx.now);
+            self.workers.insert(*pod, PodWorker { posted, unhealthy, ..PodWorker::long_running(node) });
+            self.workers.compact_if_idle(*pod, &ctx.spec.apps[object.app], ctx.now);
         }
         ctx.notify(Notice::Kubelet(KubeletNotice::Pulse(node, true)));
     }
@@ -225,49 +225,53 @@ impl Kubelets {
     /// results.
     #[cfg(test)]
     pub fn wake_workers(&mut self) {
-        self.workers.wake();
+        self.workers.disable_compaction();
     }
 
     /// Handles a scheduled kubelet event, ignoring it if it is stale.
     pub fn step(&mut self, event: KubeletEvent, ctx: &mut Ctx<'_>) {
         match event {
-            KubeletEvent::Answer { node, token, result } => self.answered(node, token, result, ctx),
+            KubeletEvent::Answer { node, token, result } => self.on_response(node, token, result, ctx),
             KubeletEvent::Begins { node, incarnation } => {
                 if self.nodes[node].incarnation == incarnation {
-                    self.process_begins(node, ctx);
+                    self.activate_process(node, ctx);
                 }
             }
             KubeletEvent::Registers { node, incarnation } => {
-                if self.nodes[node].acts(incarnation) {
-                    self.register(node, ctx);
+                if self.nodes[node].is_active_incarnation(incarnation) {
+                    self.register_node(node, ctx);
                 }
             }
             KubeletEvent::Joins { node, incarnation } => {
-                if self.nodes[node].acts(incarnation) {
-                    self.join(node, ctx);
+                if self.nodes[node].is_active_incarnation(incarnation) {
+                    self.on_runtime_ready(node, ctx);
                 }
             }
-            KubeletEvent::Renews { node, generation } => self.renew(node, generation, ctx),
+            KubeletEvent::Renews { node, generation } => self.renew_lease(node, generation, ctx),
             KubeletEvent::StatusTick { node, incarnation } => {
-                if self.nodes[node].acts(incarnation) {
-                    self.status_tick(node, ctx);
+                if self.nodes[node].is_active_incarnation(incarnation) {
+                    self.sync_statuses(node, ctx);
                 }
             }
-            KubeletEvent::Worker { pod, generation } => self.worker_acts(pod, generation, ctx),
+            KubeletEvent::Worker { pod, generation } => self.on_stage_finished(pod, generation, ctx),
             KubeletEvent::Relisted { pod, incarnation } => {
-                if self.workers.get(pod).is_some_and(|worker| self.nodes[worker.node].acts(incarnation)) {
-                    self.relisted(pod, ctx);
+                if self
+                    .workers
+                    .get(pod)
+                    .is_some_and(|worker| self.nodes[worker.node].is_active_incarnation(incarnation))
+                {
+                    self.on_pleg_relist(pod, ctx);
                 }
             }
             KubeletEvent::Readiness { pod, generation } => {
                 if self.workers.get(pod).is_some_and(|worker| worker.probe_generation == generation) {
-                    self.readiness_crossed(pod, ctx);
+                    self.on_readiness_threshold(pod, ctx);
                 }
             }
-            KubeletEvent::Dies { pod, restarts } => self.container_dies(pod, restarts, ctx),
+            KubeletEvent::Dies { pod, restarts } => self.on_crash_timer(pod, restarts, ctx),
             KubeletEvent::Liveness { pod, generation } => {
                 if self.workers.get(pod).is_some_and(|worker| worker.probe_generation == generation) {
-                    self.liveness_failed(pod, ctx);
+                    self.on_liveness_failure(pod, ctx);
                 }
             }
         }
@@ -275,23 +279,23 @@ impl Kubelets {
 
     /// Processes the watch events that the node's kubelet receives between revisions `from` and `to`.
     pub fn heard(&mut self, node: NodeId, from: Revision, to: Revision, ctx: &mut Ctx<'_>) {
-        if !self.nodes[node].synced() {
+        if !self.nodes[node].is_synced() {
             return;
         }
         let store = ctx.store;
         let Some(touched) = store.touched_on(node, from, to) else {
-            return self.listed(node, to, ctx);
+            return self.relist_from_api(node, to, ctx);
         };
         for touched in touched {
             match touched {
                 Touched::Pod(pod) => {
                     if let Some(object) = store.pods().at(pod, to).filter(|object| object.node == Some(node)) {
-                        self.pod_is(node, pod, &object, ctx);
+                        self.on_pod_observed(node, pod, &object, ctx);
                     }
                 }
                 Touched::Node(other) => {
                     if other == node {
-                        self.node_heard(node, to, ctx);
+                        self.on_node_observed(node, to, ctx);
                     }
                 }
                 Touched::Endpoint(_)
@@ -299,14 +303,14 @@ impl Kubelets {
                 | Touched::Set(_)
                 | Touched::Deployment(_)
                 | Touched::Lease(_) => {}
-                Touched::Volume(volume) => self.volume_came(node, volume, ctx),
+                Touched::Volume(volume) => self.on_volume_attached(node, volume, ctx),
             }
         }
     }
 
     /// Relists the node's pods and its Node object at revision `at`, as when a watch cannot be resumed.
-    pub(super) fn listed(&mut self, node: NodeId, at: Revision, ctx: &mut Ctx<'_>) {
-        if !self.nodes[node].synced() {
+    pub(super) fn relist_from_api(&mut self, node: NodeId, at: Revision, ctx: &mut Ctx<'_>) {
+        if !self.nodes[node].is_synced() {
             return;
         }
         let store = ctx.store;
@@ -315,75 +319,76 @@ impl Kubelets {
         let others = store.pods_on(node)[same..].iter().filter(|pod| !known[same..].contains(pod));
         let since = store.touched_on(node, at, store.revision());
         let is_as_listed = |pod: PodId| since.as_ref().is_some_and(|since| !since.contains(&Touched::Pod(pod)));
-        let is_news =
-            |pod: &&PodId| !(self.workers.rests(**pod) && store.pods().is_steady(**pod) && is_as_listed(**pod));
+        let is_news = |pod: &&PodId| {
+            !(self.workers.is_compact(**pod) && store.pods().is_running_and_ready(**pod) && is_as_listed(**pod))
+        };
         let news: Vec<PodId> = known.iter().filter(is_news).chain(others).copied().collect();
         for pod in &news {
             if let Some(object) = store.pods().at(*pod, at).filter(|object| object.node == Some(node)) {
-                self.pod_is(node, *pod, &object, ctx);
+                self.on_pod_observed(node, *pod, &object, ctx);
             }
         }
-        self.node_heard(node, at, ctx);
+        self.on_node_observed(node, at, ctx);
     }
 
     /// Reacts to the observed state of a pod bound to this node: starts it, stops it or reconciles its status.
-    fn pod_is(&mut self, node: NodeId, pod: PodId, object: &PodObject, ctx: &mut Ctx<'_>) {
-        self.compare(pod, object, ctx);
-        let known = self.workers.has(pod);
+    fn on_pod_observed(&mut self, node: NodeId, pod: PodId, object: &PodObject, ctx: &mut Ctx<'_>) {
+        self.check_observed_status(pod, object, ctx);
+        let known = self.workers.contains(pod);
         match (object.gone, object.deleting.is_some(), known) {
-            (true, _, true) => self.object_gone(pod, ctx),
+            (true, _, true) => self.on_pod_object_removed(pod, ctx),
             (true, _, false) => {}
-            (false, true, true) => self.deletion_heard(pod, object, ctx),
-            (false, true, false) => self.refuse(node, pod, object, ctx),
+            (false, true, true) => self.on_deletion_observed(pod, object, ctx),
+            (false, true, false) => self.discard_terminating_pod(node, pod, object, ctx),
             (false, false, true) => {}
-            (false, false, false) => self.adopt(node, pod, object, ctx),
+            (false, false, false) => self.create_pod_worker(node, pod, object, ctx),
         }
     }
 
     /// Advances a pod worker whose current stage has ended, unless the event's `generation` is outdated.
-    fn worker_acts(&mut self, pod: PodId, generation: u32, ctx: &mut Ctx<'_>) {
+    fn on_stage_finished(&mut self, pod: PodId, generation: u32, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get(pod).filter(|worker| worker.generation == generation) else {
             return;
         };
         match worker.stage {
-            Stage::Waiting => self.make_sandbox(pod, ctx),
-            Stage::Sandbox => self.sandbox_made(pod, ctx),
-            Stage::Pulling => self.pulled(pod, ctx),
-            Stage::Starting => self.container_started(pod, ctx),
-            Stage::Exited => self.exit_seen(pod, ctx),
-            Stage::Backoff => self.get_image(pod, ctx),
-            Stage::Told => self.begin_stop(pod, ctx),
-            Stage::Hook => self.hook_over(pod, ctx),
-            Stage::Stopping => self.grace_over(pod, ctx),
-            Stage::Removing => self.sandbox_removed(pod, ctx),
-            Stage::Reclaiming => self.reclaimed(pod, ctx),
-            Stage::Running | Stage::Done => {}
+            WorkerStage::Waiting => self.create_sandbox(pod, ctx),
+            WorkerStage::Sandbox => self.on_sandbox_created(pod, ctx),
+            WorkerStage::Pulling => self.finish_pull(pod, ctx),
+            WorkerStage::Starting => self.on_container_started(pod, ctx),
+            WorkerStage::Exited => self.on_exit_detected(pod, ctx),
+            WorkerStage::Backoff => self.ensure_image(pod, ctx),
+            WorkerStage::Told => self.begin_container_stop(pod, ctx),
+            WorkerStage::Hook => self.on_pre_stop_finished(pod, ctx),
+            WorkerStage::Stopping => self.on_grace_period_expired(pod, ctx),
+            WorkerStage::Removing => self.on_sandbox_removed(pod, ctx),
+            WorkerStage::Reclaiming => self.on_resources_reclaimed(pod, ctx),
+            WorkerStage::Running | WorkerStage::Done => {}
         }
     }
 
     /// Moves the pod worker to `stage` and schedules the end of that stage for `at`.
-    fn enter_until(&mut self, pod: PodId, stage: Stage, at: Time, ctx: &mut Ctx<'_>) {
+    fn enter_stage_until(&mut self, pod: PodId, stage: WorkerStage, at: Time, ctx: &mut Ctx<'_>) {
         if let Some(worker) = self.workers.get_mut(pod) {
-            let (node, generation) = (worker.node, worker.enter(stage));
-            self.stage_operates(node, stage, at, ctx);
+            let (node, generation) = (worker.node, worker.enter_stage(stage));
+            self.record_stage_load(node, stage, at, ctx);
             ctx.at(at, Event::Kubelet(KubeletEvent::Worker { pod, generation }));
         }
     }
 
     /// Moves the pod worker to `stage` for a duration sampled from `lasting` and scaled by the node's slowdown factor.
-    fn enter_for(
+    fn enter_stage_for(
         &mut self,
         pod: PodId,
-        stage: Stage,
+        stage: WorkerStage,
         lasting: crate::engine::Dist,
         purpose: Purpose,
         ctx: &mut Ctx<'_>,
     ) {
         let Some(worker) = self.workers.get(pod) else { return };
-        let ordinal = self.nodes[worker.node].ordinal(&worker);
+        let ordinal = self.nodes[worker.node].rng_ordinal(&worker);
         let name = ctx.store.pods().name(pod);
         let lasting = lasting.sample(&mut ctx.draw(purpose, name, ordinal)) * u64::from(self.nodes[worker.node].pace);
-        self.enter_until(pod, stage, ctx.now + lasting, ctx);
+        self.enter_stage_until(pod, stage, ctx.now + lasting, ctx);
     }
 }
 

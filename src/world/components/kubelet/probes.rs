@@ -4,16 +4,16 @@ use crate::base::{Span, Time};
 
 /// The times at which a probe runs: `phase + k * period`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Ticks {
+pub(super) struct ProbeSchedule {
     /// Time of the first probe attempt.
     pub(super) phase: Time,
     /// Interval between probe attempts. Must be greater than zero.
     pub(super) period: Span,
 }
 
-impl Ticks {
+impl ProbeSchedule {
     /// Returns the number of probe attempts in `[from, to)`.
-    fn count(self, from: Time, to: Time) -> u64 {
+    fn attempts_between(self, from: Time, to: Time) -> u64 {
         let before = |t: Time| match t <= self.phase {
             true => 0,
             false => t.since(self.phase).as_nanos().div_ceil(self.period.as_nanos().max(1)),
@@ -21,7 +21,7 @@ impl Ticks {
         before(to).saturating_sub(before(from))
     }
     /// Returns the time of the `n`-th probe attempt at or after `from`, counting from 1.
-    fn nth(self, from: Time, n: u32) -> Time {
+    fn nth_attempt(self, from: Time, n: u32) -> Time {
         from.next_tick(self.phase, self.period) + self.period * u64::from(n.saturating_sub(1))
     }
 }
@@ -31,7 +31,7 @@ impl Ticks {
 /// Like the kubelet's probe worker, this counts consecutive equal results to compare with the threshold (`resultRun` of
 /// `pkg/kubelet/prober/worker.go`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Probe {
+pub(super) struct ProbeState {
     /// Probe attempts before this time are counted in `run`. Later attempts have the result `sees`.
     as_of: Time,
     /// Number of consecutive equal results.
@@ -42,55 +42,55 @@ pub(super) struct Probe {
     sees: bool,
 }
 
-impl Probe {
+impl ProbeState {
     /// Returns a probe that is not running.
-    pub(super) const fn idle() -> Probe {
-        Probe { as_of: Time::NEVER, run: 0, last: false, sees: false }
+    pub(super) const fn idle() -> ProbeState {
+        ProbeState { as_of: Time::NEVER, run: 0, last: false, sees: false }
     }
     /// Returns a probe whose attempts count from `from` on and have the result `sees`.
-    pub(super) const fn begin(from: Time, sees: bool) -> Probe {
-        Probe { as_of: from, run: 0, last: false, sees }
+    pub(super) const fn starting_at(from: Time, sees: bool) -> ProbeState {
+        ProbeState { as_of: from, run: 0, last: false, sees }
     }
     /// Returns a probe that has been succeeding for a long time.
-    pub(super) const fn succeeding() -> Probe {
-        Probe { as_of: Time::ZERO, run: u32::MAX, last: true, sees: true }
+    pub(super) const fn succeeding() -> ProbeState {
+        ProbeState { as_of: Time::ZERO, run: u32::MAX, last: true, sees: true }
     }
     /// Whether the probe has succeeded at least `successes` times in a row and is still succeeding.
-    pub(super) fn is_settled(self, successes: u32, now: Time) -> bool {
+    pub(super) fn is_stably_succeeding(self, successes: u32, now: Time) -> bool {
         let often = self.last && self.run >= successes || successes == 0 && self.run == 0;
         self.sees && often && self.as_of <= now
     }
     /// Whether a probe attempt would succeed now.
-    pub(super) const fn sees(self) -> bool {
+    pub(super) const fn would_succeed(self) -> bool {
         self.sees
     }
     /// Counts the probe attempts before `to` that have not been counted yet.
-    pub(super) fn advance(&mut self, to: Time, ticks: Ticks) {
+    pub(super) fn advance(&mut self, to: Time, ticks: ProbeSchedule) {
         if to > self.as_of {
-            let passed = u32::try_from(ticks.count(self.as_of, to)).unwrap_or(u32::MAX);
-            self.add(passed);
+            let passed = u32::try_from(ticks.attempts_between(self.as_of, to)).unwrap_or(u32::MAX);
+            self.record_results(passed);
             self.as_of = to;
         }
     }
     /// Sets the result of probe attempts from `as_of` on. Call `advance` first.
-    pub(super) fn see(&mut self, sees: bool) {
+    pub(super) fn set_result(&mut self, sees: bool) {
         self.sees = sees;
     }
     /// Counts one additional probe attempt outside the regular schedule.
-    pub(super) fn extra(&mut self) {
-        self.add(1);
+    pub(super) fn count_extra_attempt(&mut self) {
+        self.record_results(1);
     }
     /// Returns when the current result will have occurred `threshold` times in a row, assuming it does not change.
     /// Returns `Time::ZERO` if it already has.
-    pub(super) fn crossing(self, threshold: u32, ticks: Ticks) -> Time {
+    pub(super) fn threshold_reached_at(self, threshold: u32, ticks: ProbeSchedule) -> Time {
         let have = if self.last == self.sees { self.run } else { 0 };
         match threshold.max(1).saturating_sub(have) {
             0 => Time::ZERO,
-            need => ticks.nth(self.as_of, need),
+            need => ticks.nth_attempt(self.as_of, need),
         }
     }
 
-    fn add(&mut self, results: u32) {
+    fn record_results(&mut self, results: u32) {
         if results > 0 {
             self.run = if self.last == self.sees { self.run.saturating_add(results) } else { results };
             self.last = self.sees;
@@ -103,11 +103,17 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    const TICKS: Ticks = Ticks { phase: Time::from_nanos(7), period: Span::nanos(10) };
+    const SCHEDULE: ProbeSchedule = ProbeSchedule { phase: Time::from_nanos(7), period: Span::nanos(10) };
 
     /// Reference implementation that runs every probe attempt. Returns the time and new value of each change of
     /// outcome.
-    fn tick_by_tick(flips: &[u64], first: u64, ticks: Ticks, thresholds: (u32, u32), until: u64) -> Vec<(Time, bool)> {
+    fn reference_changes(
+        flips: &[u64],
+        first: u64,
+        ticks: ProbeSchedule,
+        thresholds: (u32, u32),
+        until: u64,
+    ) -> Vec<(Time, bool)> {
         let (mut outcome, mut last, mut run) = (false, None, 0);
         let mut heard = Vec::new();
         let mut at = Time::from_nanos(first).next_tick(ticks.phase, ticks.period);
@@ -125,31 +131,38 @@ mod tests {
         heard
     }
 
-    /// Computes the same changes as `tick_by_tick` using `Probe`, with one step per change of the probe's result.
-    fn computed(flips: &[u64], first: u64, ticks: Ticks, thresholds: (u32, u32), until: u64) -> Vec<(Time, bool)> {
+    /// Computes the same changes as `reference_changes` using `ProbeState`, with one step per change of the probe's
+    /// result.
+    fn computed_changes(
+        flips: &[u64],
+        first: u64,
+        ticks: ProbeSchedule,
+        thresholds: (u32, u32),
+        until: u64,
+    ) -> Vec<(Time, bool)> {
         let mut heard = Vec::new();
         let mut outcome = false;
         let early = flips.iter().filter(|flip| **flip <= first).count();
-        let mut probe = Probe::begin(Time::from_nanos(first), early % 2 == 1);
+        let mut probe = ProbeState::starting_at(Time::from_nanos(first), early % 2 == 1);
         for next in flips[early..].iter().copied().chain([until]) {
-            if probe.sees() != outcome {
-                let threshold = if probe.sees() { thresholds.0 } else { thresholds.1 };
-                let at = probe.crossing(threshold, ticks);
+            if probe.would_succeed() != outcome {
+                let threshold = if probe.would_succeed() { thresholds.0 } else { thresholds.1 };
+                let at = probe.threshold_reached_at(threshold, ticks);
                 if at.nanos() < next {
                     probe.advance(at + Span::nanos(1), ticks);
-                    outcome = probe.sees();
+                    outcome = probe.would_succeed();
                     heard.push((at, outcome));
                 }
             }
             probe.advance(Time::from_nanos(next), ticks);
-            probe.see(!probe.sees());
+            probe.set_result(!probe.would_succeed());
         }
         heard
     }
 
     proptest! {
         #[test]
-        fn computed_thresholds_are_those_of_probing_tick_by_tick(
+        fn computed_thresholds_match_running_every_probe_attempt(
             mut flips in proptest::collection::vec(0_u64..2_000, 0..40),
             first in 0_u64..200,
             phase in 0_u64..300,
@@ -159,35 +172,35 @@ mod tests {
         ) {
             flips.sort_unstable();
             flips.dedup();
-            let ticks = Ticks { phase: Time::from_nanos(phase), period: Span::nanos(period) };
-            let eager = tick_by_tick(&flips, first, ticks, (successes, failures), 2_500);
-            prop_assert_eq!(computed(&flips, first, ticks, (successes, failures), 2_500), eager);
+            let ticks = ProbeSchedule { phase: Time::from_nanos(phase), period: Span::nanos(period) };
+            let eager = reference_changes(&flips, first, ticks, (successes, failures), 2_500);
+            prop_assert_eq!(computed_changes(&flips, first, ticks, (successes, failures), 2_500), eager);
         }
     }
 
     /// Kubernetes `pkg/kubelet/prober/worker.go`: a container is not ready after `failureThreshold` consecutive
     /// failures.
     #[test]
-    fn the_third_failed_tick_is_the_crossing() {
-        let mut probe = Probe::succeeding();
-        probe.advance(Time::from_nanos(20), TICKS);
-        probe.see(false);
-        assert_eq!(probe.crossing(3, TICKS), Time::from_nanos(47));
+    fn the_failure_threshold_is_reached_at_the_third_failed_attempt() {
+        let mut probe = ProbeState::succeeding();
+        probe.advance(Time::from_nanos(20), SCHEDULE);
+        probe.set_result(false);
+        assert_eq!(probe.threshold_reached_at(3, SCHEDULE), Time::from_nanos(47));
     }
 
     #[test]
     fn a_success_between_failures_starts_the_count_again() {
-        let mut probe = Probe::begin(Time::ZERO, false);
-        probe.advance(Time::from_nanos(20), TICKS);
-        probe.see(true);
-        probe.advance(Time::from_nanos(30), TICKS);
-        probe.see(false);
-        assert_eq!(probe.crossing(3, TICKS), Time::from_nanos(57));
+        let mut probe = ProbeState::starting_at(Time::ZERO, false);
+        probe.advance(Time::from_nanos(20), SCHEDULE);
+        probe.set_result(true);
+        probe.advance(Time::from_nanos(30), SCHEDULE);
+        probe.set_result(false);
+        assert_eq!(probe.threshold_reached_at(3, SCHEDULE), Time::from_nanos(57));
     }
 
     #[test]
-    fn the_first_tick_that_counts_is_not_before_the_initial_delay() {
-        let probe = Probe::begin(Time::from_nanos(18), true);
-        assert_eq!(probe.crossing(1, TICKS), Time::from_nanos(27));
+    fn no_attempt_counts_before_the_initial_delay() {
+        let probe = ProbeState::starting_at(Time::from_nanos(18), true);
+        assert_eq!(probe.threshold_reached_at(1, SCHEDULE), Time::from_nanos(27));
     }
 }

@@ -2,7 +2,7 @@
 
 use super::Kubelets;
 use super::faults::Registry;
-use super::worker::Stage;
+use super::worker::WorkerStage;
 use crate::base::{Name, Span};
 use crate::engine::Dist;
 use crate::world::ids::{AppId, NodeId, PodId};
@@ -17,39 +17,39 @@ impl Kubelets {
     }
 
     /// Starts the pod's container if its image is on the node, and otherwise queues an image pull.
-    pub(super) fn get_image(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    pub(super) fn ensure_image(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get(pod) else { return };
         let node = worker.node;
         let app = ctx.store.pods().app(pod);
-        if self.image_is_there(node, app, ctx) {
+        if self.is_image_present(node, app, ctx) {
             return self.start_container(pod, ctx);
         }
         if let Some(worker) = self.workers.get_mut(pod) {
-            worker.enter(Stage::Pulling);
+            worker.enter_stage(WorkerStage::Pulling);
         }
         self.nodes[node].pulls.push_back(pod);
         if self.nodes[node].pulls.len() == 1 {
-            self.pull_next(node, ctx);
+            self.start_next_pull(node, ctx);
         }
     }
 
     /// Starts the next queued image pull. Pulls run one at a time, because `serializeImagePulls` defaults to true in
     /// the kubelet configuration.
-    fn pull_next(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
+    fn start_next_pull(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         while let Some(pod) = self.nodes[node].pulls.front().copied() {
             let app = ctx.store.pods().app(pod);
-            if !self.image_is_there(node, app, ctx) {
+            if !self.is_image_present(node, app, ctx) {
                 let asked = &ctx.spec.apps[app];
                 let name = self.nodes[node].name.with(Name::new(&asked.name));
                 let ordinal = u64::from(self.nodes[node].incarnation);
                 let lasting = asked.image_pull.sample(&mut ctx.draw(Purpose::ImagePull, name, ordinal));
                 let Registry::Slower(factor) = self.registry else {
                     self.nodes[node].pulls.pop_front();
-                    self.pull_fails(pod, ctx);
+                    self.on_pull_failed(pod, ctx);
                     continue;
                 };
                 let lasting = lasting * u64::from(factor);
-                return self.enter_until(pod, Stage::Pulling, ctx.now + lasting, ctx);
+                return self.enter_stage_until(pod, WorkerStage::Pulling, ctx.now + lasting, ctx);
             }
             self.nodes[node].pulls.pop_front();
             self.start_container(pod, ctx);
@@ -57,41 +57,41 @@ impl Kubelets {
     }
 
     /// Completes the pod's image pull, or fails it if the registry is down, and starts the next queued pull.
-    pub(super) fn pulled(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    pub(super) fn finish_pull(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get(pod) else { return };
         let node = worker.node;
         if self.registry == Registry::Down {
             self.nodes[node].pulls.pop_front();
-            self.pull_fails(pod, ctx);
-            return self.pull_next(node, ctx);
+            self.on_pull_failed(pod, ctx);
+            return self.start_next_pull(node, ctx);
         }
         self.nodes[node].remember_image(ctx.store.pods().app(pod));
-        self.pull_next(node, ctx);
+        self.start_next_pull(node, ctx);
     }
 
     /// Removes a deleted pod from the node's image pull queue.
-    pub(super) fn leave_pulls(&mut self, node: NodeId, pod: PodId, ctx: &mut Ctx<'_>) {
+    pub(super) fn cancel_pull(&mut self, node: NodeId, pod: PodId, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
         let first = kubelet.pulls.front() == Some(&pod);
         kubelet.pulls.retain(|other| *other != pod);
         if first {
-            self.pull_next(node, ctx);
+            self.start_next_pull(node, ctx);
         }
     }
 
-    fn image_is_there(&self, node: NodeId, app: AppId, ctx: &Ctx<'_>) -> bool {
+    fn is_image_present(&self, node: NodeId, app: AppId, ctx: &Ctx<'_>) -> bool {
         ctx.spec.apps[app].image_pull == Dist::Fixed(Span::ZERO) || self.nodes[node].has_image(app)
     }
 
     /// Handles a failed image pull (ErrImagePull) by retrying with exponential backoff (ImagePullBackOff). Source:
     /// `pkg/kubelet/images/image_manager.go` EnsureImageExists. The backoff has the same bounds as the restart backoff,
     /// but already applies after the first failure.
-    fn pull_fails(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    fn on_pull_failed(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         ctx.note(Fact::PullFailed { pod });
         let Some(worker) = self.workers.get_mut(pod) else { return };
         worker.mark = ctx.now;
         worker.failed_pulls = worker.failed_pulls.saturating_add(1);
-        let at = self.pull_again_at(pod, ctx);
-        self.enter_until(pod, Stage::Backoff, at, ctx);
+        let at = self.next_pull_retry(pod, ctx);
+        self.enter_stage_until(pod, WorkerStage::Backoff, at, ctx);
     }
 }

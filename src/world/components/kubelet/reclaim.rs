@@ -3,8 +3,8 @@
 //! Source: `PodResourcesAreReclaimed` of `pkg/kubelet/kubelet_pods.go`, `pkg/kubelet/status/status_manager.go`.
 
 use super::Kubelets;
-use super::machine::{Kubelet, RELIST};
-use super::worker::Stage;
+use super::lifecycle::{Kubelet, PLEG_RELIST_PERIOD};
+use super::worker::WorkerStage;
 use crate::base::{Span, Time};
 use crate::engine::Dist;
 use crate::world::ids::PodId;
@@ -14,37 +14,37 @@ use crate::world::purpose::Purpose;
 /// Time for the pod worker to reclaim a pod's resources, counted from the PLEG relist that it waits for. Volumes are
 /// unmounted during that wait. Source: `pkg/kubelet/pod_workers.go` (podCache.GetNewerThan), `pkg/kubelet/kubelet.go`
 /// SyncTerminatedPod.
-const BY_WORKER: Dist = Dist::Uniform { low: Span::millis(10), high: Span::millis(100) };
+const WORKER_RECLAIM_TIME: Dist = Dist::Uniform { low: Span::millis(10), high: Span::millis(100) };
 /// Time to reclaim a pod's resources in versions where the housekeeping loop does it, volumes and cgroups first.
 /// Source: `pkg/kubelet/kubelet.go` housekeepingPeriod, 2 s.
-const BY_HOUSEKEEPING: Dist = Dist::Uniform { low: Span::millis(500), high: Span::secs(3) };
+const HOUSEKEEPING_RECLAIM_TIME: Dist = Dist::Uniform { low: Span::millis(500), high: Span::secs(3) };
 
 impl Kubelets {
     /// Begins unmounting the pod's volumes and deleting its dead containers.
-    pub(super) fn reclaim(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        self.reclaim_after(pod, Time::NEVER, ctx);
+    pub(super) fn begin_reclaim(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+        self.begin_reclaim_after_exit(pod, Time::NEVER, ctx);
     }
 
     /// Begins reclaiming the resources of a pod whose sandbox has just been stopped. `exit` is when the runtime
     /// reported the container's exit.
-    pub(super) fn reclaim_after(&mut self, pod: PodId, exit: Time, ctx: &mut Ctx<'_>) {
+    pub(super) fn begin_reclaim_after_exit(&mut self, pod: PodId, exit: Time, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get(pod) else { return };
         let (node, kubelet) = (worker.node, &self.nodes[worker.node]);
         let name = ctx.store.pods().name(pod);
         let (from, by_version) = match kubelet.behaviour().worker_reclaims {
-            true => (kubelet.next_relist(ctx.now), BY_WORKER),
-            false => (ctx.now, BY_HOUSEKEEPING),
+            true => (kubelet.next_relist(ctx.now), WORKER_RECLAIM_TIME),
+            false => (ctx.now, HOUSEKEEPING_RECLAIM_TIME),
         };
         let (from, lasting) = ctx.spec.timings.reclaim.map_or((from, by_version), |own| (ctx.now, own));
-        let lasting = lasting.sample(&mut ctx.draw(Purpose::Reclaim, name, kubelet.ordinal(&worker)));
+        let lasting = lasting.sample(&mut ctx.draw(Purpose::Reclaim, name, kubelet.rng_ordinal(&worker)));
         let mut at = from + lasting;
         // If the Pod object is already removed, nothing waits for the sandbox, which is deleted in any case.
         if kubelet.behaviour().object_awaits_sandbox && !worker.gone {
-            at = at.max(sandbox_deleted(kubelet, exit, ctx.now));
+            at = at.max(sandbox_deletion_seen_at(kubelet, exit, ctx.now));
         }
-        self.enter_until(pod, Stage::Reclaiming, at, ctx);
+        self.enter_stage_until(pod, WorkerStage::Reclaiming, at, ctx);
         // Time spent waiting for garbage collection and later relists does not count as container runtime load.
-        self.runtime_works(node, from + lasting, ctx);
+        self.mark_runtime_busy(node, from + lasting, ctx);
     }
 
     /// Handles the end of resource cleanup, after which the Pod object can be removed.
@@ -52,16 +52,16 @@ impl Kubelets {
     /// Up to 1.26 the status manager checks this in its sync every 10 s (`canBeDeleted` in `syncBatch`), so Pod objects
     /// outlive their containers by up to 12 s. From 1.27 the pod worker triggers the removal when it finishes
     /// (`podIsFinished`, kubernetes PR 115331).
-    pub(super) fn reclaimed(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    pub(super) fn on_resources_reclaimed(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         if worker.gone {
-            return self.forget(pod);
+            return self.forget_pod(pod);
         }
         let node = worker.node;
-        worker.enter(Stage::Done);
+        worker.enter_stage(WorkerStage::Done);
         match self.nodes[node].behaviour().posts_end_at_once {
-            true => self.remove_object(node, pod, ctx),
-            false => self.tick_later(node, ctx),
+            true => self.delete_pod_object(node, pod, ctx),
+            false => self.schedule_status_sync(node, ctx),
         }
     }
 }
@@ -78,11 +78,11 @@ impl Kubelets {
 /// stopped (`podCache.GetNewerThan`). If a relist falls between `exit` and `stopped`, the removal event comes too early
 /// and still sees a running pod. The sandbox is then left to garbage collection, which runs once a minute (kubernetes
 /// issue 97288; changelog of 1.20.3: "up to one minute").
-fn sandbox_deleted(kubelet: &Kubelet, exit: Time, stopped: Time) -> Time {
+fn sandbox_deletion_seen_at(kubelet: &Kubelet, exit: Time, stopped: Time) -> Time {
     let died = kubelet.next_relist(exit.min(stopped));
-    let removed = died + RELIST;
+    let removed = died + PLEG_RELIST_PERIOD;
     if died >= stopped {
-        return removed + RELIST;
+        return removed + PLEG_RELIST_PERIOD;
     }
-    kubelet.next_relist(kubelet.next_collection(removed.max(stopped)))
+    kubelet.next_relist(kubelet.next_container_gc(removed.max(stopped)))
 }

@@ -1,7 +1,7 @@
 //! Registration of the Node object and reporting of its Ready condition.
 
-use super::machine::{KubeletFlaw, REGISTER_WAIT};
-use super::worker::Stage;
+use super::lifecycle::{KubeletFlaw, REGISTER_BACKOFF};
+use super::worker::WorkerStage;
 use super::{KubeletEvent, KubeletNotice, Kubelets};
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::effects::{Ctx, Notice, Outcome, Reply, ReplyTo};
@@ -12,11 +12,11 @@ use crate::world::store::{ApiError, Change, NodeReady, Revision};
 /// Request token that identifies a Node registration.
 const TOKEN_REGISTER: u32 = u32::MAX;
 /// Request token that identifies a Node status update. Tokens other than this and `TOKEN_REGISTER` are pod ids.
-pub(super) const TOKEN_NODE: u32 = u32::MAX - 1;
+pub(super) const TOKEN_NODE_STATUS: u32 = u32::MAX - 1;
 
 impl Kubelets {
     /// Tries to register the Node. Failed attempts are retried with backoff.
-    pub(super) fn register(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
+    pub(super) fn register_node(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
         // Every attempt would be rejected, so the endless retries are not simulated.
         if kubelet.flaw == Some(KubeletFlaw::NeverRegisters) {
@@ -24,27 +24,27 @@ impl Kubelets {
         }
         kubelet.registering = true;
         if !kubelet.served {
-            return self.register_again(node, ctx);
+            return self.schedule_register_retry(node, ctx);
         }
         let (client, version) = (kubelet.client, kubelet.version);
         let reply = Reply::Always(ReplyTo::Kubelet { node, token: TOKEN_REGISTER });
         ctx.write(client, Change::RegisterNode { node, version }, reply);
     }
 
-    fn register_again(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
+    fn schedule_register_retry(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
         let (wait, incarnation) = (kubelet.register_wait, kubelet.incarnation);
-        kubelet.register_wait = (wait * 2).min(REGISTER_WAIT.1);
+        kubelet.register_wait = (wait * 2).min(REGISTER_BACKOFF.1);
         ctx.after(wait, Event::Kubelet(KubeletEvent::Registers { node, incarnation }));
     }
 
     /// Handles the API server's response to a request from this kubelet, and schedules a retry if the request failed.
-    pub(super) fn answered(&mut self, node: NodeId, token: u32, result: Outcome, ctx: &mut Ctx<'_>) {
+    pub(super) fn on_response(&mut self, node: NodeId, token: u32, result: Outcome, ctx: &mut Ctx<'_>) {
         match token {
-            TOKEN_REGISTER => self.register_answered(node, result, ctx),
-            TOKEN_NODE => {
+            TOKEN_REGISTER => self.on_register_response(node, result, ctx),
+            TOKEN_NODE_STATUS => {
                 if result.is_err() {
-                    self.tick_later(node, ctx);
+                    self.schedule_status_sync(node, ctx);
                 }
             }
             pod => match result {
@@ -64,16 +64,16 @@ impl Kubelets {
                     if let Some(worker) = self.workers.get_mut(PodId(pod)) {
                         worker.unposted = true;
                     }
-                    self.tick_later(node, ctx);
+                    self.schedule_status_sync(node, ctx);
                 }
             },
         }
     }
 
-    fn register_answered(&mut self, node: NodeId, result: Outcome, ctx: &mut Ctx<'_>) {
+    fn on_register_response(&mut self, node: NodeId, result: Outcome, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
         // Ignore the response if the kubelet process has ended or no registration is pending.
-        if !kubelet.is_acting() || !std::mem::take(&mut kubelet.registering) {
+        if !kubelet.is_active() || !std::mem::take(&mut kubelet.registering) {
             return;
         }
         match result {
@@ -83,70 +83,70 @@ impl Kubelets {
                     ctx.notify(Notice::Kubelet(KubeletNotice::Pulse(node, true)));
                 }
                 if first {
-                    self.join_later(node, ctx);
+                    self.schedule_runtime_ready(node, ctx);
                 }
             }
             Err(_) => {
                 kubelet.registering = true;
-                self.register_again(node, ctx);
+                self.schedule_register_retry(node, ctx);
             }
         }
     }
 
-    pub(super) fn join_later(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
+    pub(super) fn schedule_runtime_ready(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let kubelet = &self.nodes[node];
         if kubelet.flaw == Some(KubeletFlaw::NeverReady) {
             return;
         }
         let incarnation = kubelet.incarnation;
-        let wait = kubelet.machine(ctx).join;
+        let wait = kubelet.instance_spec(ctx).join;
         let wait = wait.sample(&mut ctx.draw(Purpose::NodeJoin, kubelet.name, u64::from(incarnation)));
         ctx.after(wait, Event::Kubelet(KubeletEvent::Joins { node, incarnation }));
     }
 
     /// Marks the container runtime ready, and reports the node Ready if the CNI plugin is also configured. Pods that
     /// were waiting for the network then start.
-    pub(super) fn join(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
+    pub(super) fn on_runtime_ready(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         self.nodes[node].settled = true;
         if self.cni && !self.nodes[node].configured {
             return;
         }
         self.nodes[node].joined = true;
-        self.post_node(node, ctx);
+        self.send_node_status(node, ctx);
         if std::mem::replace(&mut self.nodes[node].network, true) {
             return;
         }
-        let waits = |pod: &PodId| self.workers.get(*pod).is_some_and(|worker| worker.stage == Stage::Waiting);
+        let waits = |pod: &PodId| self.workers.get(*pod).is_some_and(|worker| worker.stage == WorkerStage::Waiting);
         let waiting: Vec<PodId> = self.nodes[node].pods.iter().copied().filter(waits).collect();
         for pod in waiting {
-            self.enter_for(pod, Stage::Waiting, ctx.spec.timings.pod_worker, Purpose::PodWorker, ctx);
+            self.enter_stage_for(pod, WorkerStage::Waiting, ctx.spec.timings.pod_worker, Purpose::PodWorker, ctx);
         }
     }
 
-    pub(super) fn post_node(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
+    pub(super) fn send_node_status(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let kubelet = &self.nodes[node];
         if kubelet.served {
-            let reply = Reply::OnFailure(ReplyTo::Kubelet { node, token: TOKEN_NODE });
+            let reply = Reply::OnFailure(ReplyTo::Kubelet { node, token: TOKEN_NODE_STATUS });
             ctx.write(kubelet.client, Change::NodeStatus { node, ready: NodeReady::True }, reply);
         }
     }
 
     /// Checks the Node object at revision `at`. If it is wrongly not Ready, schedules a status sync to correct it.
-    pub(super) fn node_heard(&mut self, node: NodeId, at: Revision, ctx: &mut Ctx<'_>) {
-        if self.node_differs(node, at, ctx) {
-            self.tick_later(node, ctx);
+    pub(super) fn on_node_observed(&mut self, node: NodeId, at: Revision, ctx: &mut Ctx<'_>) {
+        if self.is_wrongly_not_ready(node, at, ctx) {
+            self.schedule_status_sync(node, ctx);
         }
     }
 
     /// During a status sync, reports the node Ready if the Node object wrongly says otherwise.
-    pub(super) fn reconcile_node(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
+    pub(super) fn reconcile_node_status(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let at = ctx.cursor(self.nodes[node].client);
-        if self.node_differs(node, at, ctx) {
-            self.post_node(node, ctx);
+        if self.is_wrongly_not_ready(node, at, ctx) {
+            self.send_node_status(node, ctx);
         }
     }
 
-    pub(super) fn node_differs(&self, node: NodeId, at: Revision, ctx: &Ctx<'_>) -> bool {
+    pub(super) fn is_wrongly_not_ready(&self, node: NodeId, at: Revision, ctx: &Ctx<'_>) -> bool {
         let object = ctx.store.nodes().at(node, at);
         self.nodes[node].joined && object.is_some_and(|object| object.exists && object.ready != NodeReady::True)
     }

@@ -26,7 +26,7 @@ impl Kubelets {
     /// Sends one Lease renewal and schedules the next. A real kubelet retries a rejected renewal up to five times
     /// immediately; those retries would be rejected too, so they are not simulated. Source: component-helpers
     /// `apimachinery/lease/controller.go`, `sync`, `retryUpdateLease`.
-    pub(super) fn renew(&mut self, node: NodeId, generation: u32, ctx: &mut Ctx<'_>) {
+    pub(super) fn renew_lease(&mut self, node: NodeId, generation: u32, ctx: &mut Ctx<'_>) {
         let kubelet = &self.nodes[node];
         if kubelet.renewals != generation {
             return;
@@ -34,8 +34,8 @@ impl Kubelets {
         ctx.write(kubelet.client, Change::Renew { node }, Reply::Never);
         // The node status loop has the same period, and reads the current Node from the API server each time.
         // Source: kubelet `pkg/kubelet/kubelet_node_status.go`, `syncNodeStatus`, nodeStatusUpdateFrequency.
-        if self.nodes[node].is_acting() && self.node_differs(node, ctx.store.revision(), ctx) {
-            self.post_node(node, ctx);
+        if self.nodes[node].is_active() && self.is_wrongly_not_ready(node, ctx.store.revision(), ctx) {
+            self.send_node_status(node, ctx);
         }
         let next = ctx.pulses.next(node, ctx.now + Span::nanos(1));
         ctx.at(next, Event::Kubelet(KubeletEvent::Renews { node, generation }));

@@ -1,7 +1,7 @@
 //! Container exits, restarts and restart backoff (CrashLoopBackOff).
 
 use super::Kubelets;
-use super::worker::{Stage, Worker};
+use super::worker::{PodWorker, WorkerStage};
 use crate::base::{Span, Time};
 use crate::world::ids::PodId;
 use crate::world::messages::effects::Ctx;
@@ -10,15 +10,15 @@ use crate::world::purpose::Purpose;
 
 /// Initial and maximum restart backoff, which doubles after each failure. Source: `pkg/kubelet/kubelet.go`
 /// backOffPeriod, MaxContainerBackOff. The first restart is immediate (`kuberuntime_manager.go` doBackOff).
-const BACKOFF: (Span, Span) = (Span::secs(10), Span::secs(300));
+const RESTART_BACKOFF: (Span, Span) = (Span::secs(10), Span::secs(300));
 /// Number of backoff steps after which the restart backoff has reached its maximum.
-const BACKOFFS: u8 = 6;
+const MAX_BACKOFF_STEPS: u8 = 6;
 /// The restart backoff resets after this long without a failure (twice the maximum backoff). Source: client-go
 /// `util/flowcontrol/backoff.go` hasExpired.
-const BACKOFF_FORGOTTEN: Span = Span::secs(600);
+const BACKOFF_RESET_AFTER: Span = Span::secs(600);
 /// Interval at which a pod worker retries during a backoff, plus up to 50% jitter.
 /// Source: `pkg/kubelet/pod_workers.go` backOffPeriod, workerBackOffPeriodJitterFactor.
-const LOOK_AGAIN: Span = Span::secs(10);
+const WORKER_RETRY_INTERVAL: Span = Span::secs(10);
 
 impl Kubelets {
     /// Records that the pod's container process has exited without being killed by the kubelet.
@@ -26,8 +26,8 @@ impl Kubelets {
         let Some(worker) = self.workers.get_mut(pod).filter(|worker| worker.alive) else { return };
         worker.alive = false;
         ctx.note(Fact::PodExited { pod });
-        if self.nodes[worker.node].synced() {
-            self.exited(pod, ctx);
+        if self.nodes[worker.node].is_synced() {
+            self.advance_after_exit(pod, ctx);
         }
     }
 
@@ -35,72 +35,72 @@ impl Kubelets {
     /// to run until the next PLEG relist detects the dead sandbox.
     pub fn sandbox_died(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        if worker.stage == Stage::Running && !worker.ends() {
+        if worker.stage == WorkerStage::Running && !worker.is_deleted() {
             worker.sandbox_dead = true;
-            self.see_later(pod, ctx);
+            self.schedule_pleg_check(pod, ctx);
         }
     }
 
     /// Begins replacing a dead sandbox: reports the pod not Ready and stops its container, with preStop hook and grace
     /// period. Source: `kuberuntime_manager.go` podSandboxChanged, SyncPod.
-    pub(super) fn renew_sandbox(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    pub(super) fn replace_sandbox(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         self.stop_to_restart(pod, ctx);
-        self.report(pod, ctx);
+        self.send_status_if_changed(pod, ctx);
     }
 
     /// Advances the pod worker after the container has exited or been killed.
-    pub(super) fn exited(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    pub(super) fn advance_after_exit(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        let ends = worker.ends();
+        let ends = worker.is_deleted();
         match worker.stage {
-            Stage::Running => {
+            WorkerStage::Running => {
                 worker.mark = ctx.now;
                 let at = self.nodes[worker.node].next_relist(ctx.now);
-                self.enter_until(pod, Stage::Exited, at, ctx);
+                self.enter_stage_until(pod, WorkerStage::Exited, at, ctx);
             }
-            Stage::Hook | Stage::Stopping if ends => self.stopped(pod, ctx),
-            Stage::Hook | Stage::Stopping if worker.sandbox_dead => self.remove_sandbox(pod, ctx),
+            WorkerStage::Hook | WorkerStage::Stopping if ends => self.on_container_stopped(pod, ctx),
+            WorkerStage::Hook | WorkerStage::Stopping if worker.sandbox_dead => self.remove_sandbox(pod, ctx),
             // The pod sync that stopped the container also restarts it.
-            Stage::Hook | Stage::Stopping => {
+            WorkerStage::Hook | WorkerStage::Stopping => {
                 worker.mark = ctx.now;
-                self.see_later(pod, ctx);
-                self.start_again(pod, ctx);
+                self.schedule_pleg_check(pod, ctx);
+                self.restart_container(pod, ctx);
             }
-            Stage::Told
-            | Stage::Waiting
-            | Stage::Sandbox
-            | Stage::Pulling
-            | Stage::Starting
-            | Stage::Exited
-            | Stage::Backoff
-            | Stage::Removing
-            | Stage::Reclaiming
-            | Stage::Done => {}
+            WorkerStage::Told
+            | WorkerStage::Waiting
+            | WorkerStage::Sandbox
+            | WorkerStage::Pulling
+            | WorkerStage::Starting
+            | WorkerStage::Exited
+            | WorkerStage::Backoff
+            | WorkerStage::Removing
+            | WorkerStage::Reclaiming
+            | WorkerStage::Done => {}
         }
     }
 
     /// Handles the PLEG relist that detects a container exit: reports the pod not Ready and restarts the container.
-    pub(super) fn exit_seen(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    pub(super) fn on_exit_detected(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         (worker.seen, worker.ready) = (false, false);
-        self.report(pod, ctx);
-        self.start_again(pod, ctx);
+        self.send_status_if_changed(pod, ctx);
+        self.restart_container(pod, ctx);
     }
 
     /// Restarts the container: immediately after the first failure, and with exponential backoff after later ones.
-    fn start_again(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    fn restart_container(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         worker.restarts = worker.restarts.saturating_add(1);
         let name = ctx.store.pods().name(pod);
         let at = restart_time(worker, ctx.now, |look| {
             let ordinal = u64::from(worker.restarts) << 8 | look;
-            LOOK_AGAIN + ctx.draw(Purpose::Backoff, name, ordinal).span_below(LOOK_AGAIN / 2)
+            WORKER_RETRY_INTERVAL + ctx.draw(Purpose::Backoff, name, ordinal).span_below(WORKER_RETRY_INTERVAL / 2)
         });
-        let forgotten = worker.mark.since(worker.backoff_used) > BACKOFF_FORGOTTEN;
-        worker.backoffs = if forgotten { 1 } else { (worker.backoffs + 1).min(BACKOFFS) };
+        let forgotten = worker.mark.since(worker.backoff_used) > BACKOFF_RESET_AFTER;
+        worker.backoffs = if forgotten { 1 } else { (worker.backoffs + 1).min(MAX_BACKOFF_STEPS) };
         worker.backoff_used = at;
         if at > ctx.now {
-            self.enter_until(pod, Stage::Backoff, at, ctx);
+            self.enter_stage_until(pod, WorkerStage::Backoff, at, ctx);
         } else {
             self.start_container(pod, ctx);
         }
@@ -109,29 +109,29 @@ impl Kubelets {
 
 impl Kubelets {
     /// Returns when to retry the pod's image pull, which has just failed.
-    pub(super) fn pull_again_at(&self, pod: PodId, ctx: &Ctx<'_>) -> Time {
+    pub(super) fn next_pull_retry(&self, pod: PodId, ctx: &Ctx<'_>) -> Time {
         let Some(worker) = self.workers.get(pod) else { return ctx.now };
         let name = ctx.store.pods().name(pod);
-        look_after(worker.failed_pulls, ctx.now, ctx.now, |look| {
+        first_retry_after_backoff(worker.failed_pulls, ctx.now, ctx.now, |look| {
             let ordinal = 1 << 32 | u64::from(worker.failed_pulls) << 8 | look;
-            LOOK_AGAIN + ctx.draw(Purpose::Backoff, name, ordinal).span_below(LOOK_AGAIN / 2)
+            WORKER_RETRY_INTERVAL + ctx.draw(Purpose::Backoff, name, ordinal).span_below(WORKER_RETRY_INTERVAL / 2)
         })
     }
 }
 
 /// Returns when to restart a container that exited at `worker.mark`: at the pod worker's first retry after the backoff
 /// has expired. `wait(n)` is the interval between retry `n` and the next.
-fn restart_time(worker: &Worker, now: Time, wait: impl Fn(u64) -> Span) -> Time {
-    if worker.backoffs == 0 || worker.mark.since(worker.backoff_used) > BACKOFF_FORGOTTEN {
+fn restart_time(worker: &PodWorker, now: Time, wait: impl Fn(u64) -> Span) -> Time {
+    if worker.backoffs == 0 || worker.mark.since(worker.backoff_used) > BACKOFF_RESET_AFTER {
         return now;
     }
-    look_after(worker.backoffs, worker.mark, now, wait)
+    first_retry_after_backoff(worker.backoffs, worker.mark, now, wait)
 }
 
 /// Returns the time of the pod worker's first retry after backoff step `backoffs`, which began at `mark`, has expired.
-fn look_after(backoffs: u8, mark: Time, now: Time, wait: impl Fn(u64) -> Span) -> Time {
-    let doubled = BACKOFF.0 * (1 << (backoffs.clamp(1, BACKOFFS) - 1));
-    let allowed = mark + doubled.min(BACKOFF.1);
+fn first_retry_after_backoff(backoffs: u8, mark: Time, now: Time, wait: impl Fn(u64) -> Span) -> Time {
+    let doubled = RESTART_BACKOFF.0 * (1 << (backoffs.clamp(1, MAX_BACKOFF_STEPS) - 1));
+    let allowed = mark + doubled.min(RESTART_BACKOFF.1);
     let mut look = now;
     let mut looks = 0;
     while look < allowed {

@@ -13,24 +13,24 @@ impl Kubelets {
     /// shutdown.
     pub fn shuts_down(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
-        if !kubelet.synced() || !kubelet.served {
+        if !kubelet.is_synced() || !kubelet.served {
             return ctx.notify(Notice::Kubelet(KubeletNotice::Emptied(node)));
         }
         (kubelet.leaving, kubelet.joined) = (true, false);
         let client = kubelet.client;
         ctx.write(client, Change::NodeStatus { node, ready: NodeReady::False }, Reply::Never);
         for pod in self.nodes[node].pods.clone() {
-            if self.delays_shutdown(pod, ctx) && self.workers.get(pod).is_some_and(|worker| !worker.ends()) {
-                let limit = self.nodes[node].machine(ctx).shutdown_grace;
+            if self.delays_shutdown(pod, ctx) && self.workers.get(pod).is_some_and(|worker| !worker.is_deleted()) {
+                let limit = self.nodes[node].instance_spec(ctx).shutdown_grace;
                 let grace = ctx.spec.apps[ctx.store.pods().app(pod)].grace.min(limit);
                 ctx.write(client, Change::DeletePod { pod, grace: Some(grace) }, Reply::Never);
             }
         }
-        self.may_go(node, ctx);
+        self.finish_shutdown_if_drained(node, ctx);
     }
 
     /// During graceful node shutdown, lets the machine proceed once no non-critical pod is still running.
-    pub(super) fn may_go(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
+    pub(super) fn finish_shutdown_if_drained(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let keeps = |pod: &PodId| self.delays_shutdown(*pod, ctx);
         if self.nodes[node].leaving && !self.nodes[node].pods.iter().any(keeps) {
             ctx.notify(Notice::Kubelet(KubeletNotice::Emptied(node)));

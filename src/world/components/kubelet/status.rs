@@ -1,8 +1,8 @@
 //! Pod status updates to the API server: sent immediately on a change, and retried in the status manager's periodic
 //! sync.
 
-use super::registration::TOKEN_NODE;
-use super::worker::Stage;
+use super::registration::TOKEN_NODE_STATUS;
+use super::worker::WorkerStage;
 use super::{KubeletEvent, Kubelets};
 use crate::base::Id;
 use crate::world::ids::{NodeId, PodId, VolumeId};
@@ -12,34 +12,34 @@ use crate::world::store::{Change, PodObject};
 
 impl Kubelets {
     /// Handles a PLEG relist that finds the pod's container started or exited, and reports the new status.
-    pub(super) fn relisted(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    pub(super) fn on_pleg_relist(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        if worker.sandbox_dead && worker.stage == Stage::Running {
-            return self.renew_sandbox(pod, ctx);
+        if worker.sandbox_dead && worker.stage == WorkerStage::Running {
+            return self.replace_sandbox(pod, ctx);
         }
         if !worker.alive {
             (worker.seen, worker.ready) = (false, false);
-            return self.report(pod, ctx);
+            return self.send_status_if_changed(pod, ctx);
         }
-        if worker.stage == Stage::Running && !worker.seen {
+        if worker.stage == WorkerStage::Running && !worker.seen {
             (worker.seen, worker.ran) = (true, true);
             self.begin_probes(pod, ctx);
-            self.report(pod, ctx);
+            self.send_status_if_changed(pod, ctx);
         }
     }
 
     /// Sends the pod's status if it differs from the last one sent (the status manager's immediate channel,
     /// `pkg/kubelet/status/status_manager.go`).
-    pub(super) fn report(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        if self.workers.get(pod).is_some_and(|worker| worker.posted != worker.status()) {
-            self.post(pod, ctx);
+    pub(super) fn send_status_if_changed(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+        if self.workers.get(pod).is_some_and(|worker| worker.posted != worker.status_to_report()) {
+            self.send_pod_status(pod, ctx);
         }
     }
 
     /// Sends the pod's status to the API server, or marks it as pending if API writes currently fail.
-    pub(super) fn post(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    pub(super) fn send_pod_status(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod).filter(|worker| !worker.gone) else { return };
-        let (node, (phase, ready)) = (worker.node, worker.status());
+        let (node, (phase, ready)) = (worker.node, worker.status_to_report());
         worker.posted = (phase, ready);
         worker.echoed = false;
         worker.unposted = !self.nodes[node].served;
@@ -50,9 +50,9 @@ impl Kubelets {
     }
 
     /// Removes the Pod object by deleting it with a grace period of 0.
-    pub(super) fn remove_object(&mut self, node: NodeId, pod: PodId, ctx: &mut Ctx<'_>) {
+    pub(super) fn delete_pod_object(&mut self, node: NodeId, pod: PodId, ctx: &mut Ctx<'_>) {
         if !self.nodes[node].served {
-            return self.tick_later(node, ctx);
+            return self.schedule_status_sync(node, ctx);
         }
         let reply = Reply::OnFailure(ReplyTo::Kubelet { node, token: pod.0 });
         ctx.write(self.nodes[node].client, Change::RemovePod { pod }, reply);
@@ -61,44 +61,44 @@ impl Kubelets {
     /// Compares the observed pod status with the last one sent. If another client changed it (the node lifecycle
     /// controller marks all pods of a lost node not Ready), the next periodic sync corrects it (`needsReconcile` of the
     /// status manager).
-    pub(super) fn compare(&mut self, pod: PodId, object: &PodObject, ctx: &mut Ctx<'_>) {
+    pub(super) fn check_observed_status(&mut self, pod: PodId, object: &PodObject, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get(pod).filter(|_| !object.gone) else { return };
         if worker.gated && object.ready {
-            return self.gate_opened(pod, object, ctx);
+            return self.on_readiness_gate_met(pod, object, ctx);
         }
         if (object.phase, object.ready) != worker.posted {
             if worker.echoed {
-                self.tick_later(worker.node, ctx);
+                self.schedule_status_sync(worker.node, ctx);
             }
         } else if !worker.echoed
             && let Some(worker) = self.workers.get_mut(pod)
         {
             worker.echoed = true;
-            self.workers.rest(pod, &ctx.spec.apps[object.app], ctx.now);
+            self.workers.compact_if_idle(pod, &ctx.spec.apps[object.app], ctx.now);
         }
     }
 
     /// Records that the pod's readiness gate has been satisfied and the Pod object is now Ready.
-    fn gate_opened(&mut self, pod: PodId, object: &PodObject, ctx: &mut Ctx<'_>) {
+    fn on_readiness_gate_met(&mut self, pod: PodId, object: &PodObject, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         (worker.gated, worker.posted, worker.echoed) = (false, (object.phase, object.ready), true);
-        self.report(pod, ctx);
-        self.workers.rest(pod, &ctx.spec.apps[object.app], ctx.now);
+        self.send_status_if_changed(pod, ctx);
+        self.workers.compact_if_idle(pod, &ctx.spec.apps[object.app], ctx.now);
     }
 
     /// Schedules the status manager's next periodic sync, unless it is already scheduled or the kubelet cannot write to
     /// the API server.
-    pub(super) fn tick_later(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
+    pub(super) fn schedule_status_sync(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
-        if kubelet.is_acting() && kubelet.served && !std::mem::replace(&mut kubelet.tick_due, true) {
-            let (at, incarnation) = (kubelet.next_batch(ctx.now), kubelet.incarnation);
+        if kubelet.is_active() && kubelet.served && !std::mem::replace(&mut kubelet.tick_due, true) {
+            let (at, incarnation) = (kubelet.next_status_sync(ctx.now), kubelet.incarnation);
             ctx.at(at, Event::Kubelet(KubeletEvent::StatusTick { node, incarnation }));
         }
     }
 
     /// Removes volumes that no pod uses any longer from the Node's `volumesInUse`, which allows them to be detached.
     /// Source: `pkg/kubelet/nodestatus/setters.go` VolumesInUse.
-    fn lets_volumes_go(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
+    fn release_unused_volumes(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let of_pods = |pods: &[PodId], volume| pods.iter().any(|pod| ctx.store.volume_of(*pod) == Some(volume));
         let volumes = (0..ctx.store.volumes()).map(VolumeId::from_index);
         let is_left = |volume: &VolumeId| {
@@ -107,23 +107,23 @@ impl Kubelets {
             object.attached == Some(node) && object.mounted && !in_use()
         };
         for volume in volumes.filter(is_left).collect::<Vec<_>>() {
-            let reply = Reply::OnFailure(ReplyTo::Kubelet { node, token: TOKEN_NODE });
+            let reply = Reply::OnFailure(ReplyTo::Kubelet { node, token: TOKEN_NODE_STATUS });
             ctx.write(self.nodes[node].client, Change::UnmountVolume { volume }, reply);
         }
     }
 
     /// Runs the status manager's periodic sync: sends statuses that the API server lacks, and removes the Pod objects
     /// of fully terminated pods.
-    pub(super) fn status_tick(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
+    pub(super) fn sync_statuses(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         self.nodes[node].tick_due = false;
         if !self.nodes[node].served {
             return;
         }
-        self.reconcile_node(node, ctx);
-        if !self.nodes[node].synced() {
+        self.reconcile_node_status(node, ctx);
+        if !self.nodes[node].is_synced() {
             return;
         }
-        self.lets_volumes_go(node, ctx);
+        self.release_unused_volumes(node, ctx);
         let at = ctx.cursor(self.nodes[node].client);
         for pod in self.nodes[node].pods.clone() {
             let Some(worker) = self.workers.get(pod) else { continue };
@@ -131,10 +131,10 @@ impl Kubelets {
                 ctx.store.pods().at(pod, at).is_some_and(|object| {
                     !object.gone && worker.echoed && (object.phase, object.ready) != worker.posted
                 });
-            if worker.stage == Stage::Done {
-                self.remove_object(node, pod, ctx);
+            if worker.stage == WorkerStage::Done {
+                self.delete_pod_object(node, pod, ctx);
             } else if worker.unposted || differs {
-                self.post(pod, ctx);
+                self.send_pod_status(pod, ctx);
             }
         }
     }

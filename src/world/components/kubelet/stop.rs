@@ -2,8 +2,8 @@
 //!
 //! Source: `pkg/kubelet/kuberuntime/kuberuntime_container.go` (killContainer), `pkg/kubelet/status/status_manager.go`.
 
-use super::runtime::KILL;
-use super::worker::Stage;
+use super::runtime::CONTAINER_KILL_TIME;
+use super::worker::WorkerStage;
 use super::{KubeletNotice, Kubelets};
 use crate::base::{Span, Time};
 use crate::engine::Dist;
@@ -16,49 +16,49 @@ use crate::world::store::PodObject;
 
 /// Minimum time from SIGTERM to SIGKILL, even if the preStop hook used up the whole grace period.
 /// Source: `kuberuntime_container.go` minimumGracePeriodInSeconds.
-const MIN_GRACE: Span = Span::secs(2);
+const MIN_SIGTERM_GRACE: Span = Span::secs(2);
 /// Effective grace period of a pod whose grace period is zero.
 /// Source: `pkg/kubelet/pod_workers.go` calculateEffectiveGracePeriod.
-const LEAST_GRACE: Span = Span::secs(1);
+const ZERO_GRACE_OVERRIDE: Span = Span::secs(1);
 /// Time for the container runtime to start the process of an exec preStop hook. Estimate.
-const HOOK_START: Dist = Dist::Uniform { low: Span::millis(30), high: Span::millis(150) };
+const HOOK_START_DELAY: Dist = Dist::Uniform { low: Span::millis(30), high: Span::millis(150) };
 /// Delay from a process's exit until the runtime reports the container as exited: containerd first has the shim delete
 /// the task (`pkg/cri/server/events.go` handleContainerExit, containerd 1.6). Estimate: one run of `runc delete`.
-const EXIT_REPORT: Dist = Dist::Uniform { low: Span::millis(20), high: Span::millis(80) };
+const EXIT_REPORT_DELAY: Dist = Dist::Uniform { low: Span::millis(20), high: Span::millis(80) };
 
 impl Kubelets {
     /// Handles an observed `deletionTimestamp`: begins terminating the pod, or shortens a termination in progress.
-    pub(super) fn deletion_heard(&mut self, pod: PodId, object: &PodObject, ctx: &mut Ctx<'_>) {
+    pub(super) fn on_deletion_observed(&mut self, pod: PodId, object: &PodObject, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        if worker.ends() {
-            if object.grace < worker.grace() {
-                self.shorten(pod, object.grace, ctx);
+        if worker.is_deleted() {
+            if object.grace < worker.grace_period() {
+                self.shorten_grace_period(pod, object.grace, ctx);
             }
             return;
         }
         worker.deleting = true;
-        worker.set_grace(object.grace);
+        worker.set_grace_period(object.grace);
         let (node, stage) = (worker.node, worker.stage);
         match stage {
             // Nothing has been created for the pod yet.
-            Stage::Waiting => self.done(pod, ctx),
-            Stage::Sandbox | Stage::Starting => self.remove_sandbox(pod, ctx),
-            Stage::Pulling => {
+            WorkerStage::Waiting => self.finish_unstarted_pod(pod, ctx),
+            WorkerStage::Sandbox | WorkerStage::Starting => self.remove_sandbox(pod, ctx),
+            WorkerStage::Pulling => {
                 self.remove_sandbox(pod, ctx);
-                self.leave_pulls(node, pod, ctx);
+                self.cancel_pull(node, pod, ctx);
             }
-            Stage::Running | Stage::Exited | Stage::Backoff => self.tell_worker(pod, ctx),
+            WorkerStage::Running | WorkerStage::Exited | WorkerStage::Backoff => self.schedule_termination(pod, ctx),
             // The container is already stopping for a restart, such as after a probe failure. It will not be restarted
             // now.
-            Stage::Hook | Stage::Stopping => self.probe_readiness_only(pod, ctx),
-            Stage::Told | Stage::Removing | Stage::Reclaiming | Stage::Done => {}
+            WorkerStage::Hook | WorkerStage::Stopping => self.probe_readiness_only(pod, ctx),
+            WorkerStage::Told | WorkerStage::Removing | WorkerStage::Reclaiming | WorkerStage::Done => {}
         }
     }
 
     /// Handles the removal of the Pod object. A container can still be running if the pod was force-deleted (grace
     /// period 0, or pod garbage collection) or is missing from a restored etcd backup. It is terminated as after a
     /// normal deletion or, up to 1.21, with the minimum grace period and no preStop hook.
-    pub(super) fn object_gone(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    pub(super) fn on_pod_object_removed(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         if worker.gone {
             return;
@@ -66,83 +66,84 @@ impl Kubelets {
         worker.gone = true;
         let (node, stage) = (worker.node, worker.stage);
         if ctx.store.volume_of(pod).is_some() {
-            self.tick_later(node, ctx);
+            self.schedule_status_sync(node, ctx);
         }
         let keeps = self.nodes[node].behaviour().gone_pods_keep_grace;
         let Some(worker) = self.workers.get_mut(pod) else { return };
         if !keeps {
-            worker.set_grace(Span::ZERO);
+            worker.set_grace_period(Span::ZERO);
         } else if !worker.deleting {
-            worker.set_grace(ctx.spec.apps[ctx.store.pods().app(pod)].grace.max(LEAST_GRACE));
+            worker.set_grace_period(ctx.spec.apps[ctx.store.pods().app(pod)].grace.max(ZERO_GRACE_OVERRIDE));
         }
         match stage {
-            Stage::Hook | Stage::Stopping if keeps => {}
-            Stage::Waiting | Stage::Done => self.forget(pod),
-            Stage::Sandbox | Stage::Starting => self.remove_sandbox(pod, ctx),
-            Stage::Pulling => {
+            WorkerStage::Hook | WorkerStage::Stopping if keeps => {}
+            WorkerStage::Waiting | WorkerStage::Done => self.forget_pod(pod),
+            WorkerStage::Sandbox | WorkerStage::Starting => self.remove_sandbox(pod, ctx),
+            WorkerStage::Pulling => {
                 self.remove_sandbox(pod, ctx);
-                self.leave_pulls(node, pod, ctx);
+                self.cancel_pull(node, pod, ctx);
             }
-            Stage::Running | Stage::Exited | Stage::Backoff => self.tell_worker(pod, ctx),
-            Stage::Hook => self.terminate(pod, MIN_GRACE, ctx),
-            Stage::Stopping => self.shorten(pod, Span::ZERO, ctx),
-            Stage::Told | Stage::Removing | Stage::Reclaiming => {}
+            WorkerStage::Running | WorkerStage::Exited | WorkerStage::Backoff => self.schedule_termination(pod, ctx),
+            WorkerStage::Hook => self.send_sigterm(pod, MIN_SIGTERM_GRACE, ctx),
+            WorkerStage::Stopping => self.shorten_grace_period(pod, Span::ZERO, ctx),
+            WorkerStage::Told | WorkerStage::Removing | WorkerStage::Reclaiming => {}
         }
     }
 
     /// Shortens the grace period after a second deletion. Once the container is stopping, this takes effect only if the
     /// kubelet version supports it or the Pod object was removed by force.
-    fn shorten(&mut self, pod: PodId, grace: Span, ctx: &mut Ctx<'_>) {
+    fn shorten_grace_period(&mut self, pod: PodId, grace: Span, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        let heard =
-            worker.gone || worker.stage == Stage::Told || self.nodes[worker.node].behaviour().shortens_grace_under_way;
+        let heard = worker.gone
+            || worker.stage == WorkerStage::Told
+            || self.nodes[worker.node].behaviour().shortens_grace_under_way;
         if !heard {
             return;
         }
-        worker.set_grace(grace);
+        worker.set_grace_period(grace);
         match worker.stage {
-            Stage::Hook => {
-                let at = (worker.mark + self.hook(pod, ctx)).min(ctx.now + grace);
-                self.enter_until(pod, Stage::Hook, at, ctx);
+            WorkerStage::Hook => {
+                let at = (worker.mark + self.pre_stop_duration(pod, ctx)).min(ctx.now + grace);
+                self.enter_stage_until(pod, WorkerStage::Hook, at, ctx);
             }
-            Stage::Stopping => {
-                let at = worker.mark.min(ctx.now + grace.max(MIN_GRACE));
+            WorkerStage::Stopping => {
+                let at = worker.mark.min(ctx.now + grace.max(MIN_SIGTERM_GRACE));
                 worker.mark = at;
-                self.enter_until(pod, Stage::Stopping, at, ctx);
+                self.enter_stage_until(pod, WorkerStage::Stopping, at, ctx);
             }
-            Stage::Waiting
-            | Stage::Sandbox
-            | Stage::Pulling
-            | Stage::Starting
-            | Stage::Running
-            | Stage::Exited
-            | Stage::Backoff
-            | Stage::Told
-            | Stage::Removing
-            | Stage::Reclaiming
-            | Stage::Done => {}
+            WorkerStage::Waiting
+            | WorkerStage::Sandbox
+            | WorkerStage::Pulling
+            | WorkerStage::Starting
+            | WorkerStage::Running
+            | WorkerStage::Exited
+            | WorkerStage::Backoff
+            | WorkerStage::Told
+            | WorkerStage::Removing
+            | WorkerStage::Reclaiming
+            | WorkerStage::Done => {}
         }
     }
 
     /// Schedules the pod worker to begin terminating the pod, and stops its liveness and startup probes.
-    pub(super) fn tell_worker(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        self.enter_for(pod, Stage::Told, ctx.spec.timings.pod_worker, Purpose::PodWorker, ctx);
+    pub(super) fn schedule_termination(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+        self.enter_stage_for(pod, WorkerStage::Told, ctx.spec.timings.pod_worker, Purpose::PodWorker, ctx);
         self.probe_readiness_only(pod, ctx);
     }
 
     /// Begins stopping the container: runs the preStop hook if there is one, and otherwise sends SIGTERM.
-    pub(super) fn begin_stop(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    pub(super) fn begin_container_stop(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         if !worker.alive {
             return self.remove_sandbox(pod, ctx);
         }
         worker.mark = ctx.now;
-        let grace = worker.grace();
-        let hook = self.hook(pod, ctx);
+        let grace = worker.grace_period();
+        let hook = self.pre_stop_duration(pod, ctx);
         if hook.is_zero() || grace.is_zero() {
-            return self.terminate(pod, grace.max(MIN_GRACE), ctx);
+            return self.send_sigterm(pod, grace.max(MIN_SIGTERM_GRACE), ctx);
         }
-        self.enter_until(pod, Stage::Hook, ctx.now + hook.min(grace), ctx);
+        self.enter_stage_until(pod, WorkerStage::Hook, ctx.now + hook.min(grace), ctx);
         if ctx.spec.apps[ctx.store.pods().app(pod)].unready_at_stop {
             self.serving_changed(pod, ctx);
         }
@@ -153,48 +154,48 @@ impl Kubelets {
     pub(super) fn stop_to_restart(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let app = ctx.store.pods().app(pod);
         if let Some(worker) = self.workers.get_mut(pod) {
-            worker.set_grace(ctx.spec.apps[app].grace);
+            worker.set_grace_period(ctx.spec.apps[app].grace);
         }
-        self.begin_stop(pod, ctx);
+        self.begin_container_stop(pod, ctx);
         self.probe_readiness_only(pod, ctx);
     }
 
     /// Sends SIGTERM after the preStop hook has finished or used up the grace period. The hook's duration, rounded down
     /// to whole seconds, is deducted from the grace period.
-    pub(super) fn hook_over(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    pub(super) fn on_pre_stop_finished(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get(pod) else { return };
         let used = ctx.now.since(worker.mark);
         let used = Span::secs(used.as_nanos() / Span::secs(1).as_nanos());
-        self.terminate(pod, worker.grace().saturating_sub(used).max(MIN_GRACE), ctx);
+        self.send_sigterm(pod, worker.grace_period().saturating_sub(used).max(MIN_SIGTERM_GRACE), ctx);
     }
 
     /// Sends SIGTERM to the container and schedules SIGKILL for after the remaining grace period `left`.
-    fn terminate(&mut self, pod: PodId, left: Span, ctx: &mut Ctx<'_>) {
+    fn send_sigterm(&mut self, pod: PodId, left: Span, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         worker.mark = ctx.now + left;
         let node = worker.node;
         ctx.note(Fact::PodTerminating { pod });
         ctx.notify(Notice::Kubelet(KubeletNotice::Sigterm(pod)));
-        self.runtime_works(node, ctx.now + KILL, ctx);
-        self.enter_until(pod, Stage::Stopping, ctx.now + left, ctx);
+        self.mark_runtime_busy(node, ctx.now + CONTAINER_KILL_TIME, ctx);
+        self.enter_stage_until(pod, WorkerStage::Stopping, ctx.now + left, ctx);
     }
 
     /// Sends SIGKILL because the grace period has expired.
-    pub(super) fn grace_over(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    pub(super) fn on_grace_period_expired(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         worker.alive = false;
         ctx.note(Fact::PodKilled { pod });
         ctx.notify(Notice::Kubelet(KubeletNotice::Sigkill(pod)));
-        self.exited(pod, ctx);
+        self.advance_after_exit(pod, ctx);
     }
 
     /// Handles the exit of a terminating pod's container: the sandbox is removed in the same pod worker sync.
-    pub(super) fn stopped(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    pub(super) fn on_container_stopped(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         self.remove_sandbox(pod, ctx);
         let Some(worker) = self.workers.get(pod) else { return };
-        let ordinal = self.nodes[worker.node].ordinal(&worker);
+        let ordinal = self.nodes[worker.node].rng_ordinal(&worker);
         let name = ctx.store.pods().name(pod);
-        let lasting = EXIT_REPORT.sample(&mut ctx.draw(Purpose::ExitReport, name, ordinal));
+        let lasting = EXIT_REPORT_DELAY.sample(&mut ctx.draw(Purpose::ExitReport, name, ordinal));
         if let Some(worker) = self.workers.get_mut(pod) {
             worker.mark = ctx.now + lasting;
         }
@@ -205,7 +206,13 @@ impl Kubelets {
         if let Some(worker) = self.workers.get_mut(pod) {
             worker.mark = Time::NEVER;
         }
-        self.enter_for(pod, Stage::Removing, ctx.spec.timings.sandbox_removal, Purpose::SandboxRemoval, ctx);
+        self.enter_stage_for(
+            pod,
+            WorkerStage::Removing,
+            ctx.spec.timings.sandbox_removal,
+            Purpose::SandboxRemoval,
+            ctx,
+        );
     }
 
     /// Handles the end of sandbox removal, after which the pod's IP address no longer responds.
@@ -213,37 +220,37 @@ impl Kubelets {
     /// The status update follows up to a second later, because the pod worker's next sync needs a PLEG relist that
     /// began after the removal (`podCache.GetNewerThan`, `pkg/kubelet/pod_workers.go`). From 1.27 the pod worker
     /// queries the runtime directly and reports immediately (SyncTerminatingPod, kubernetes PR 115331).
-    pub(super) fn sandbox_removed(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    pub(super) fn on_sandbox_removed(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         if std::mem::take(&mut worker.sandbox) {
             ctx.notify(Notice::Kubelet(KubeletNotice::SandboxRemoved(pod)));
             ctx.note(Fact::PodSilent { pod });
         }
         let exit = worker.mark;
-        if std::mem::take(&mut worker.sandbox_dead) && !worker.ends() {
+        if std::mem::take(&mut worker.sandbox_dead) && !worker.is_deleted() {
             (worker.seen, worker.ready) = (false, false);
             worker.restarts = worker.restarts.saturating_add(1);
-            return self.make_sandbox(pod, ctx);
+            return self.create_sandbox(pod, ctx);
         }
         let node = worker.node;
         match self.nodes[node].behaviour().posts_end_at_once {
-            true => self.relisted(pod, ctx),
-            false => self.see_later(pod, ctx),
+            true => self.on_pleg_relist(pod, ctx),
+            false => self.schedule_pleg_check(pod, ctx),
         }
-        self.reclaim_after(pod, exit, ctx);
-        self.may_go(node, ctx);
+        self.begin_reclaim_after_exit(pod, exit, ctx);
+        self.finish_shutdown_if_drained(node, ctx);
     }
 
     /// Finishes a deleted pod for which nothing was created, and removes its Pod object immediately.
-    pub(super) fn done(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    pub(super) fn finish_unstarted_pod(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        worker.enter(Stage::Done);
+        worker.enter_stage(WorkerStage::Done);
         let node = worker.node;
-        self.remove_object(node, pod, ctx);
+        self.delete_pod_object(node, pod, ctx);
     }
 
     /// Drops all of the kubelet's state for the pod.
-    pub(super) fn forget(&mut self, pod: PodId) {
+    pub(super) fn forget_pod(&mut self, pod: PodId) {
         if let Some(worker) = self.workers.get(pod) {
             self.nodes[worker.node].pods.retain(|other| *other != pod);
             self.workers.remove(pod);
@@ -251,13 +258,13 @@ impl Kubelets {
     }
 
     /// Returns how long the preStop hook runs if the grace period does not cut it short.
-    fn hook(&self, pod: PodId, ctx: &Ctx<'_>) -> Span {
+    fn pre_stop_duration(&self, pod: PodId, ctx: &Ctx<'_>) -> Span {
         let (pods, name) = (ctx.store.pods(), ctx.store.pods().name(pod));
         let app = &ctx.spec.apps[pods.app(pod)];
-        let ordinal = self.workers.get(pod).map_or(0, |worker| self.nodes[worker.node].ordinal(&worker));
+        let ordinal = self.workers.get(pod).map_or(0, |worker| self.nodes[worker.node].rng_ordinal(&worker));
         match app.pre_stop_kind {
             _ if app.pre_stop.is_zero() => Span::ZERO,
-            PreStopKind::Exec => app.pre_stop + HOOK_START.sample(&mut ctx.draw(Purpose::PreStop, name, ordinal)),
+            PreStopKind::Exec => app.pre_stop + HOOK_START_DELAY.sample(&mut ctx.draw(Purpose::PreStop, name, ordinal)),
             PreStopKind::Sleep => app.pre_stop,
         }
     }

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use super::record::{Machine, Record, excludes, short_of};
-use super::scores::Scores;
-use crate::base::id_set::{WORD, bit_of};
+use super::record::{NodeRecord, StaticNodeInfo, excluding_filter, insufficient_resource};
+use super::scores::BlockScores;
+use crate::base::id_set::{IDS_PER_WORD, word_and_mask};
 use crate::base::{Id, IdSet, IdVec};
 use crate::world::ids::{AppId, NodeId};
 use crate::world::messages::effects::Ctx;
@@ -14,81 +14,90 @@ use crate::world::spec::AppSpec;
 /// Maximum score of one plugin. Source: `framework.MaxNodeScore`.
 pub(super) const SCORE_MAX: i64 = 100;
 /// Number of nodes that debug builds rescore for each pod to verify the cache. Larger clusters are checked in rotation.
-const CHECKED: usize = 64;
+const DEBUG_CHECKED_NODES: usize = 64;
 
 /// Workloads grouped into classes by their pods' resource requests and node constraints.
 #[derive(Clone, Debug)]
-pub(super) struct Classes {
-    classes: Vec<Class>,
+pub(super) struct PodClasses {
+    classes: Vec<PodClass>,
     of_app: IdVec<AppId, usize>,
     /// Weight of the score that favours nodes without a PreferNoSchedule taint.
     taint_weight: i32,
-    /// Counts calls to `look`, to rotate the nodes that debug builds verify.
+    /// Counts calls to `refresh_scores`, to rotate the nodes that debug builds verify.
     looks: usize,
 }
 
 /// Cached node feasibility and scores for one class of equivalent pods.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Class {
+pub(super) struct PodClass {
     /// Each node's score with one more pod of this class, in blocks of 64 nodes.
-    scores: Vec<Scores>,
+    scores: Vec<BlockScores>,
     /// Nodes that changed since they were scored. `is_stale` holds the same nodes as a set.
     stale: Vec<NodeId>,
     is_stale: IdSet<NodeId>,
 }
 
-impl Classes {
+impl PodClasses {
     /// Groups the scenario's workloads into classes. No node is scored yet.
-    pub(super) fn new(ctx: &Ctx<'_>, taint_weight: i32) -> Classes {
+    pub(super) fn new(ctx: &Ctx<'_>, taint_weight: i32) -> PodClasses {
         let mut known = BTreeMap::new();
         let mut of_app = IdVec::new();
         for (id, app) in ctx.spec.apps.entries() {
             let AppSpec { cpu, memory, pool, more_pools, .. } = app;
-            let (key, next) = ((cpu, memory, pool, more_pools, ctx.store.layout().app(id).class), known.len());
+            let (key, next) = ((cpu, memory, pool, more_pools, ctx.store.layout().workload(id).class), known.len());
             of_app.push(*known.entry(key).or_insert(next));
         }
-        let classes = vec![Class::default(); known.len()];
-        Classes { classes, of_app, taint_weight, looks: 0 }
+        let classes = vec![PodClass::default(); known.len()];
+        PodClasses { classes, of_app, taint_weight, looks: 0 }
     }
 
     /// Marks a node's score as stale in every class.
-    pub(super) fn node_changed(&mut self, node: NodeId) {
+    pub(super) fn invalidate_node(&mut self, node: NodeId) {
         for class in self.classes.iter_mut().filter(|class| !class.is_stale.contains(node)) {
             class.is_stale.set(node, true);
             class.stale.push(node);
         }
     }
 
-    /// The node feasibility and scores for a workload's pods, as of the last `look`.
-    pub(super) fn of(&self, app: AppId) -> &Class {
+    /// The node feasibility and scores for a workload's pods, as of the last `refresh_scores`.
+    pub(super) fn class_of(&self, app: AppId) -> &PodClass {
         &self.classes[self.of_app[app]]
     }
 
     /// Rescores the stale nodes of a workload's class.
-    pub(super) fn look(&mut self, app: AppId, nodes: &[Record], machines: &IdVec<NodeId, Machine>, ctx: &Ctx<'_>) {
+    pub(super) fn refresh_scores(
+        &mut self,
+        app: AppId,
+        nodes: &[NodeRecord],
+        machines: &IdVec<NodeId, StaticNodeInfo>,
+        ctx: &Ctx<'_>,
+    ) {
         let (asked, layout) = (&ctx.spec.apps[app], ctx.store.layout());
         let anew = |node: NodeId| {
             let record = Some(&nodes[node.index()]).filter(|record| record.exists)?;
             let machine = &machines[node];
-            if excludes(ctx.spec, layout, app, record, machine).or_else(|| short_of(asked, record, machine)).is_some() {
+            if excluding_filter(ctx.spec, layout, app, record, machine)
+                .or_else(|| insufficient_resource(asked, record, machine))
+                .is_some()
+            {
                 return None;
             }
             // Fewer PreferNoSchedule taints are better: `tainttoleration.go`, normalised in reverse.
             let untainted = i32::from(!record.avoided) * SCORE_MAX as i32 * self.taint_weight;
-            Some(score(asked, record, machine) + untainted)
+            Some(resource_score(asked, record, machine) + untainted)
         };
         let class = &mut self.classes[self.of_app[app]];
-        class.scores.resize_with(nodes.len().div_ceil(WORD), Scores::default);
+        class.scores.resize_with(nodes.len().div_ceil(IDS_PER_WORD), BlockScores::default);
         for node in class.stale.drain(..) {
-            let (word, bit) = bit_of(node);
+            let (word, bit) = word_and_mask(node);
             class.scores[word].set(bit, anew(node));
             class.is_stale.set(node, false);
         }
         if cfg!(debug_assertions) {
             self.looks += 1;
-            let from = self.looks % nodes.len().div_ceil(CHECKED).max(1) * CHECKED;
-            for node in (from..nodes.len()).take(CHECKED).map(NodeId::from_index) {
-                let (word, bit) = bit_of(node);
+            let from = self.looks % nodes.len().div_ceil(DEBUG_CHECKED_NODES).max(1) * DEBUG_CHECKED_NODES;
+            for node in (from..nodes.len()).take(DEBUG_CHECKED_NODES).map(NodeId::from_index) {
+                let (word, bit) = word_and_mask(node);
                 assert_eq!(
                     class.scores[word].get(bit),
                     anew(node),
@@ -99,28 +108,29 @@ impl Classes {
     }
 }
 
-impl Class {
+impl PodClass {
     /// The scores of the 64 nodes in block `word`.
-    pub(super) fn scores(&self, word: usize) -> &Scores {
+    pub(super) fn block_scores(&self, word: usize) -> &BlockScores {
         &self.scores[word]
     }
 }
 
 /// The resource score of a node with one more pod of this workload.
-fn score(app: &AppSpec, record: &Record, machine: &Machine) -> i32 {
+fn resource_score(app: &AppSpec, record: &NodeRecord, machine: &StaticNodeInfo) -> i32 {
     let of_cpu = (i64::from(record.cpu + app.cpu), i64::from(machine.capacity.cpu));
     let of_memory = (i64::from(record.memory + app.memory), i64::from(machine.capacity.memory));
-    ((free_share(of_cpu) + free_share(of_memory)) / 2 + balance(of_cpu, of_memory)) as i32
+    ((least_allocated_score(of_cpu) + least_allocated_score(of_memory)) / 2
+        + balanced_allocation_score(of_cpu, of_memory)) as i32
 }
 
 /// Source: `noderesources/least_allocated.go`.
-fn free_share((requested, capacity): (i64, i64)) -> i64 {
+fn least_allocated_score((requested, capacity): (i64, i64)) -> i64 {
     if capacity == 0 || requested > capacity { 0 } else { (capacity - requested) * SCORE_MAX / capacity }
 }
 
 /// Scores 100 if CPU and memory utilisation are equal, minus their difference in percentage points, rounded up. Source:
 /// `noderesources/balanced_allocation.go`.
-fn balance((cpu, cpus): (i64, i64), (memory, memories): (i64, i64)) -> i64 {
+fn balanced_allocation_score((cpu, cpus): (i64, i64), (memory, memories): (i64, i64)) -> i64 {
     if cpu >= cpus || memory >= memories {
         return 0;
     }
@@ -134,10 +144,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_even_use_of_cpu_and_memory_scores_full() {
-        assert_eq!(balance((1000, 4000), (4096, 16_384)), 100);
-        assert_eq!(balance((2000, 4000), (0, 16_384)), 50);
-        assert_eq!(balance((4000, 4000), (0, 16_384)), 0);
-        assert_eq!(free_share((1000, 4000)), 75);
+    fn equal_cpu_and_memory_utilization_gets_the_maximum_score() {
+        assert_eq!(balanced_allocation_score((1000, 4000), (4096, 16_384)), 100);
+        assert_eq!(balanced_allocation_score((2000, 4000), (0, 16_384)), 50);
+        assert_eq!(balanced_allocation_score((4000, 4000), (0, 16_384)), 0);
+        assert_eq!(least_allocated_score((1000, 4000)), 75);
     }
 }

@@ -2,34 +2,34 @@
 //!
 //! Source: plugins under `pkg/scheduler/framework/plugins`.
 
-use super::bound::Bound;
-use super::cache::Cache;
-use super::record::{Machine, Record, excludes, short_of};
+use super::cache::SchedulerCache;
+use super::record::{NodeRecord, StaticNodeInfo, excluding_filter, insufficient_resource};
 use super::unschedulable::{Filter, Unschedulable};
+use super::volume_affinity::VolumeAffinity;
 use crate::base::{Id, IdVec};
 use crate::world::ids::{AppId, NodeId};
 use crate::world::messages::effects::Ctx;
-use crate::world::spec::{Census, Conflict, Layout, PodCount, PodFilter, PodRules, Site, Spec};
+use crate::world::spec::{ClusterLayout, ClusterView, NodeSite, PodCount, PodFilter, PodRules, RuleConflict, Spec};
 
 /// The nodes and pods as the scheduler's cache has them.
 #[derive(Clone, Copy)]
 pub(super) struct Snapshot<'a> {
-    pub(super) cache: &'a Cache,
-    pub(super) machines: &'a IdVec<NodeId, Machine>,
+    pub(super) cache: &'a SchedulerCache,
+    pub(super) machines: &'a IdVec<NodeId, StaticNodeInfo>,
 }
 
-impl Census for Snapshot<'_> {
+impl ClusterView for Snapshot<'_> {
     type Host = NodeId;
 
     fn hosts(&self) -> impl Iterator<Item = NodeId> {
         self.cache.order.nodes()
     }
-    fn site(&self, node: NodeId) -> Site {
+    fn site(&self, node: NodeId) -> NodeSite {
         self.machines[node].site
     }
     #[inline]
-    fn pods(&self, app: AppId, node: NodeId) -> PodCount {
-        let (all, live) = self.cache.spots(app).on(node);
+    fn pod_count(&self, app: AppId, node: NodeId) -> PodCount {
+        let (all, live) = self.cache.pod_counts(app).counts_on(node);
         PodCount { all, live }
     }
 }
@@ -38,63 +38,74 @@ impl Census for Snapshot<'_> {
 pub(super) struct Filters<'a> {
     app: AppId,
     spec: &'a Spec,
-    layout: &'a Layout,
+    layout: &'a ClusterLayout,
     snapshot: Snapshot<'a>,
     pods: PodFilter<'a, Snapshot<'a>>,
-    volume: Bound,
+    volume: VolumeAffinity,
 }
 
 impl<'a> Filters<'a> {
-    pub(super) fn new(app: AppId, volume: Bound, rules: &'a PodRules, snapshot: Snapshot<'a>, ctx: &Ctx<'a>) -> Self {
+    pub(super) fn new(
+        app: AppId,
+        volume: VolumeAffinity,
+        rules: &'a PodRules,
+        snapshot: Snapshot<'a>,
+        ctx: &Ctx<'a>,
+    ) -> Self {
         let (spec, layout) = (ctx.spec, ctx.store.layout());
         Filters { app, spec, layout, snapshot, pods: PodFilter::new(spec, layout, app, rules, snapshot), volume }
     }
 
     /// Whether the result depends only on the node itself, which the pod's class has already checked.
-    pub(super) fn is_plain(&self) -> bool {
-        self.pods.is_empty() && self.volume.is_free()
+    pub(super) fn depends_only_on_node(&self) -> bool {
+        self.pods.is_empty() && self.volume.allows_any_node()
     }
 
     /// The first filter that rejects a node.
-    pub(super) fn rejects(&self, node: NodeId) -> Option<Filter> {
-        self.rejects_with(node, &self.snapshot.cache.nodes[node.index()])
+    pub(super) fn rejecting_filter(&self, node: NodeId) -> Option<Filter> {
+        self.rejecting_filter_with(node, &self.snapshot.cache.nodes[node.index()])
     }
 
-    fn rejects_with(&self, node: NodeId, record: &Record) -> Option<Filter> {
+    fn rejecting_filter_with(&self, node: NodeId, record: &NodeRecord) -> Option<Filter> {
         let machine = &self.snapshot.machines[node];
         let by_other_pods = || {
-            self.pods.conflict(node).map(|conflict| match conflict {
-                Conflict::HostPort => Filter::Ports,
-                Conflict::Spread => Filter::Spread,
-                Conflict::AntiAffinity => Filter::AntiAffinity,
-                Conflict::Affinity => Filter::Affinity,
+            self.pods.first_conflict(node).map(|conflict| match conflict {
+                RuleConflict::HostPort => Filter::Ports,
+                RuleConflict::Spread => Filter::Spread,
+                RuleConflict::AntiAffinity => Filter::AntiAffinity,
+                RuleConflict::Affinity => Filter::Affinity,
             })
         };
-        excludes(self.spec, self.layout, self.app, record, machine)
-            .or_else(|| self.volume.rules_out(node, machine))
-            .or_else(|| short_of(&self.spec.apps[self.app], record, machine))
+        excluding_filter(self.spec, self.layout, self.app, record, machine)
+            .or_else(|| self.volume.rejecting_filter(node, machine))
+            .or_else(|| insufficient_resource(&self.spec.apps[self.app], record, machine))
             .or_else(by_other_pods)
     }
 
     /// Why no node fits, counting only the nodes that a real cluster would list.
-    pub(super) fn unschedulable(&self) -> Unschedulable {
+    pub(super) fn unschedulable_reasons(&self) -> Unschedulable {
         let mut why = Unschedulable { volume: self.volume.zone, ..Unschedulable::default() };
-        let is_visible = |node: &NodeId| self.layout.is_visible(self.spec, self.snapshot.site(*node).pool);
+        let is_visible = |node: &NodeId| self.layout.is_visible_to_scheduler(self.spec, self.snapshot.site(*node).pool);
         for node in self.snapshot.hosts().filter(is_visible) {
             why.nodes += 1;
-            self.rejects(node).into_iter().for_each(|filter| why.count(filter));
+            self.rejecting_filter(node).into_iter().for_each(|filter| why.count_rejection(filter));
         }
         why
     }
 }
 
 /// The nodes, in search order, that would take a pod of this workload if they had enough free capacity.
-pub(super) fn short_of_room(app: AppId, volume: Bound, snapshot: Snapshot<'_>, ctx: &Ctx<'_>) -> Vec<NodeId> {
-    let rules = ctx.store.layout().rules(ctx.spec, app);
+pub(super) fn nodes_lacking_capacity(
+    app: AppId,
+    volume: VolumeAffinity,
+    snapshot: Snapshot<'_>,
+    ctx: &Ctx<'_>,
+) -> Vec<NodeId> {
+    let rules = ctx.store.layout().pod_rules(ctx.spec, app);
     let filters = Filters::new(app, volume, &rules, snapshot, ctx);
     let suits = |node: &NodeId| {
-        let empty = Record { cpu: 0, memory: 0, pods: 0, ..snapshot.cache.nodes[node.index()] };
-        filters.rejects_with(*node, &empty).is_none()
+        let empty = NodeRecord { cpu: 0, memory: 0, pods: 0, ..snapshot.cache.nodes[node.index()] };
+        filters.rejecting_filter_with(*node, &empty).is_none()
     };
     snapshot.hosts().filter(suits).collect()
 }
@@ -102,24 +113,26 @@ pub(super) fn short_of_room(app: AppId, volume: Bound, snapshot: Snapshot<'_>, c
 /// Checks whether a DaemonSet pod fits on its node. Its node affinity allows only that node, whose cordon and taints it
 /// tolerates. Source: `pkg/controller/daemon/util/daemonset_util.go` `ReplaceDaemonSetPodNodeNameNodeAffinity`,
 /// `AddOrUpdateDaemonPodTolerations`.
-pub(super) fn on_its_node(
+pub(super) fn check_daemon_pod_fits(
     app: AppId,
     node: NodeId,
-    (cache, machines): (&Cache, &IdVec<NodeId, Machine>),
+    (cache, machines): (&SchedulerCache, &IdVec<NodeId, StaticNodeInfo>),
     ctx: &Ctx<'_>,
 ) -> Result<NodeId, Unschedulable> {
     let asked = &ctx.spec.apps[app];
     let mut why = Unschedulable { nodes: cache.order.len() as u32, ..Unschedulable::default() };
-    (1..why.nodes).for_each(|_| why.count(Filter::Pool));
-    let here = cache.spots(app).on(node).0 > 0;
+    (1..why.nodes).for_each(|_| why.count_rejection(Filter::Pool));
+    let here = cache.pod_counts(app).counts_on(node).0 > 0;
     let refused = match cache.nodes.get(node.index()).filter(|record| record.exists) {
         None => Some(Filter::Pool),
-        Some(record) => short_of(asked, record, &machines[node]).or((asked.host_port && here).then_some(Filter::Ports)),
+        Some(record) => {
+            insufficient_resource(asked, record, &machines[node]).or((asked.host_port && here).then_some(Filter::Ports))
+        }
     };
     match refused {
         None => Ok(node),
         Some(filter) => {
-            why.count(filter);
+            why.count_rejection(filter);
             Err(why)
         }
     }

@@ -2,31 +2,31 @@
 //!
 //! Standby replicas keep their caches warm, so a new leader continues from the revision that its watch has reached.
 
-mod bound;
 mod cache;
 mod classes;
 mod filters;
-mod leading;
+mod leader;
 mod order;
 mod placing;
+mod pod_counts;
 mod preemption;
 mod queue;
 mod record;
 mod scores;
-mod spots;
 #[cfg(test)]
 mod tests;
 mod unschedulable;
+mod volume_affinity;
 
 use crate::base::{Id, IdVec, Name};
 use crate::world::ids::{ClientId, MasterId, NodeId, PodId, PoolId, ZoneId};
-use crate::world::lease::{Election, LeaseEvent, Turn, unpack};
+use crate::world::lease::{Election, LeadershipChange, LeaseEvent, unpack_token};
 use crate::world::messages::disturbance::Signal;
 use crate::world::messages::effects::{Ctx, Outcome};
-use crate::world::spec::Site;
+use crate::world::spec::NodeSite;
 use crate::world::store::{Component, Revision};
-use leading::{BIND, Scheduler};
-use record::Machine;
+use leader::{BIND_REQUEST_KIND, Scheduler};
+use record::StaticNodeInfo;
 pub use unschedulable::{Filter, Unschedulable};
 
 /// A scheduler event.
@@ -62,7 +62,7 @@ pub enum SchedulerEvent {
 pub struct Schedulers {
     election: Election,
     clients: Vec<ClientId>,
-    machines: IdVec<NodeId, Machine>,
+    machines: IdVec<NodeId, StaticNodeInfo>,
     leading: IdVec<MasterId, Option<Box<Scheduler>>>,
     /// The scheduler that places the initial pods before the run starts.
     builder: Option<Box<Scheduler>>,
@@ -84,7 +84,7 @@ impl Schedulers {
     pub fn add_master(&mut self, client: ClientId) {
         self.clients.push(client);
         self.leading.push(None);
-        self.election.add(client);
+        self.election.add_candidate(client);
     }
 
     /// Adds an instance, which may not have a Node object yet. Instances must be added in id order. A `pool` of `None`
@@ -95,8 +95,8 @@ impl Schedulers {
             self.machines.len(),
             "a node was added to the simulated scheduler out of index order"
         );
-        let site = Site { node: Some(node), pool, zone: ZoneId(zone) };
-        self.machines.push(Machine { site, capacity: ctx.store.layout().capacity(ctx.spec, site) });
+        let site = NodeSite { node: Some(node), pool, zone: ZoneId(zone) };
+        self.machines.push(StaticNodeInfo { site, capacity: ctx.store.layout().capacity(ctx.spec, site) });
     }
 
     /// Whether a control-plane node's scheduler is running, as leader or standby.
@@ -107,7 +107,7 @@ impl Schedulers {
     /// Loads the nodes from the store before a run starts, in preparation for [`Schedulers::place`].
     pub fn prepare(&mut self, ctx: &mut Ctx<'_>) {
         let mut scheduler = Scheduler::new((MasterId(0), ClientId(0)), 0, ctx.spec.control_plane.from, ctx);
-        scheduler.list(ctx.store.revision(), false, &self.machines, ctx);
+        scheduler.list_all(ctx.store.revision(), false, &self.machines, ctx);
         self.builder = Some(Box::new(scheduler));
     }
 
@@ -122,16 +122,16 @@ impl Schedulers {
         }
         let (now, machines) = (ctx.store.revision(), &self.machines);
         let Some(scheduler) = &mut self.builder else { return Err(Unschedulable::default()) };
-        scheduler.heard(Revision(0), now, false, machines, ctx);
-        scheduler.place(pod, 0, machines, ctx)
+        scheduler.on_watch_events(Revision(0), now, false, machines, ctx);
+        scheduler.place_pod(pod, 0, machines, ctx)
     }
 
     /// Starts all schedulers at the beginning of a run, with `leader` leading and its cache filled. The initial pods
     /// must already be placed, and the leader's incarnation 0 must hold the lease.
     pub fn begin(&mut self, leader: MasterId, ctx: &mut Ctx<'_>) {
         self.builder = None;
-        self.election.begin(leader, ctx);
-        self.lead(leader, ctx.store.revision(), ctx);
+        self.election.init_with_leader(leader, ctx);
+        self.become_leader(leader, ctx.store.revision(), ctx);
     }
 
     /// The control-plane node whose scheduler is the leader, if any.
@@ -148,19 +148,19 @@ impl Schedulers {
     pub fn step(&mut self, event: SchedulerEvent, ctx: &mut Ctx<'_>) {
         match event {
             SchedulerEvent::Answer { master, token, result } => {
-                let (kind, same, index) = unpack(token, self.election.incarnation(master));
-                if same && kind == BIND {
+                let (kind, same, index) = unpack_token(token, self.election.incarnation(master));
+                if same && kind == BIND_REQUEST_KIND {
                     if let Some(scheduler) = &mut self.leading[master] {
-                        scheduler.bound(PodId::from_index(index), result, ctx);
+                        scheduler.on_bind_response(PodId::from_index(index), result, ctx);
                     }
                 } else if same {
-                    let turn = self.election.answer(master, result, ctx);
-                    self.turn(turn, ctx);
+                    let turn = self.election.on_acquire_response(master, result, ctx);
+                    self.apply_leadership_change(turn, ctx);
                 }
             }
             SchedulerEvent::Lease(event) => {
-                let turn = self.election.step(event, ctx);
-                self.turn(turn, ctx);
+                let turn = self.election.handle_event(event, ctx);
+                self.apply_leadership_change(turn, ctx);
             }
             SchedulerEvent::CycleEnds { master } => {
                 if let Some(scheduler) = &mut self.leading[master] {
@@ -169,7 +169,7 @@ impl Schedulers {
             }
             SchedulerEvent::Flush { master, pod } => {
                 if let Some(scheduler) = &mut self.leading[master] {
-                    scheduler.flush(pod, ctx);
+                    scheduler.reactivate_pod(pod, ctx);
                 }
             }
         }
@@ -178,48 +178,50 @@ impl Schedulers {
     /// Delivers the watch events between `from` and `to` to a scheduler. Only the leader processes them.
     pub fn heard(&mut self, master: MasterId, from: Revision, to: Revision, ctx: &mut Ctx<'_>) {
         if let Some(scheduler) = &mut self.leading[master] {
-            scheduler.heard(from, to, true, &self.machines, ctx);
+            scheduler.on_watch_events(from, to, true, &self.machines, ctx);
         }
     }
     /// Makes a leading scheduler relist all objects at revision `at`.
     pub fn listed(&mut self, master: MasterId, at: Revision, ctx: &mut Ctx<'_>) {
         if let Some(scheduler) = &mut self.leading[master] {
-            scheduler.list(at, true, &self.machines, ctx);
-            scheduler.next_cycle(ctx);
+            scheduler.list_all(at, true, &self.machines, ctx);
+            scheduler.start_next_cycle(ctx);
         }
     }
     /// Records whether the API currently stores a scheduler's writes, which determines whether it can renew its lease.
     pub fn served(&mut self, master: MasterId, served: bool, ctx: &mut Ctx<'_>) {
-        self.election.served(master, served, ctx);
+        self.election.set_api_access(master, served, ctx);
     }
     /// Sets a control-plane node's clock rate, as a percentage of the true rate.
     pub fn set_pace(&mut self, master: MasterId, pace: u32) {
-        self.election.set_pace(master, pace);
+        self.election.set_clock_speed(master, pace);
     }
     /// Sends a signal to a control-plane node's scheduler.
     pub fn signal(&mut self, master: MasterId, signal: Signal, ctx: &mut Ctx<'_>) {
         let turn = self.election.signal(master, signal, ctx);
-        self.turn(turn, ctx);
+        self.apply_leadership_change(turn, ctx);
     }
     /// Starts a control-plane node's scheduler at `version`.
     pub fn start(&mut self, master: MasterId, version: crate::base::Version, ctx: &mut Ctx<'_>) {
         self.election.start(master, version, ctx);
     }
 
-    fn turn(&mut self, turn: Option<Turn>, ctx: &mut Ctx<'_>) {
+    fn apply_leadership_change(&mut self, turn: Option<LeadershipChange>, ctx: &mut Ctx<'_>) {
         match turn {
-            Some(Turn::Leads(master)) => self.lead(master, ctx.cursor(self.clients[master.index()]), ctx),
-            Some(Turn::Yields(master)) => self.leading[master] = None,
+            Some(LeadershipChange::Leads(master)) => {
+                self.become_leader(master, ctx.cursor(self.clients[master.index()]), ctx)
+            }
+            Some(LeadershipChange::Yields(master)) => self.leading[master] = None,
             None => {}
         }
     }
 
-    fn lead(&mut self, master: MasterId, at: Revision, ctx: &mut Ctx<'_>) {
+    fn become_leader(&mut self, master: MasterId, at: Revision, ctx: &mut Ctx<'_>) {
         let who = (master, self.clients[master.index()]);
         let incarnation = self.election.incarnation(master);
         let mut scheduler = Scheduler::new(who, incarnation, self.election.version(master), ctx);
-        scheduler.list(at, true, &self.machines, ctx);
-        scheduler.next_cycle(ctx);
+        scheduler.list_all(at, true, &self.machines, ctx);
+        scheduler.start_next_cycle(ctx);
         self.leading[master] = Some(Box::new(scheduler));
     }
 }

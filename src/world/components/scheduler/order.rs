@@ -6,19 +6,19 @@
 use std::cmp::Ordering;
 use std::ops::Range;
 
-use crate::base::id_set::{bit_of, ids_of};
+use crate::base::id_set::{ids_in_word, word_and_mask};
 use crate::base::{IdSet, IdVec};
 use crate::world::ids::{NodeId, ZoneId};
 
 /// The existing nodes, in the scheduler's search order.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Order {
-    zones: IdVec<ZoneId, Zone>,
+pub(super) struct SearchOrder {
+    zones: IdVec<ZoneId, ZoneNodes>,
     len: usize,
 }
 
 #[derive(Clone, Debug, Default)]
-struct Zone {
+struct ZoneNodes {
     /// The zone's nodes, sorted by id.
     nodes: Vec<NodeId>,
     set: IdSet<NodeId>,
@@ -26,75 +26,75 @@ struct Zone {
 
 /// A set of nodes in one zone, as a bitmask over the 64 ids of block `word`.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Stretch {
+pub(super) struct NodeBlock {
     pub(super) zone: ZoneId,
     pub(super) word: usize,
     pub(super) bits: u64,
 }
 
-impl Stretch {
+impl NodeBlock {
     pub(super) fn nodes(self) -> impl Iterator<Item = NodeId> {
-        ids_of(self.word, self.bits)
+        ids_in_word(self.word, self.bits)
     }
     pub(super) const fn len(self) -> usize {
         self.bits.count_ones() as usize
     }
 }
 
-impl Order {
+impl SearchOrder {
     pub(super) const fn len(&self) -> usize {
         self.len
     }
 
     /// The number of zones, including those that no longer have nodes.
-    pub(super) fn zones(&self) -> usize {
+    pub(super) fn zone_count(&self) -> usize {
         self.zones.len()
     }
 
     /// Adds a node to the order if `exists`, and removes it otherwise.
-    pub(super) fn set(&mut self, node: NodeId, zone: ZoneId, exists: bool) {
-        let Zone { nodes, set } = self.zones.entry(zone, Zone::default());
+    pub(super) fn set_node(&mut self, node: NodeId, zone: ZoneId, exists: bool) {
+        let ZoneNodes { nodes, set } = self.zones.entry(zone, ZoneNodes::default());
         set.set(node, exists);
         match nodes.binary_search(&node) {
             Ok(turn) if !exists => drop(nodes.remove(turn)),
             Err(turn) if exists => nodes.insert(turn, node),
             Ok(_) | Err(_) => {}
         }
-        self.len = self.sizes().sum();
+        self.len = self.zone_sizes().sum();
     }
 
     /// Iterates over all nodes in search order.
     pub(super) fn nodes(&self) -> impl Iterator<Item = NodeId> {
-        let turns = 0..self.sizes().max().unwrap_or(0);
+        let turns = 0..self.zone_sizes().max().unwrap_or(0);
         turns.flat_map(|turn| self.zones.iter().filter_map(move |zone| zone.nodes.get(turn).copied()))
     }
 
     /// Calls `tell` with the nodes at positions `places` of the search order, zone by zone and in id order.
     #[inline]
-    pub(super) fn stretches(&self, places: Range<usize>, mut tell: impl FnMut(Stretch)) {
-        let (from, to) = (self.turn_at(places.start), self.turn_at(places.end));
-        for (zone, Zone { nodes, set }) in self.zones.entries() {
+    pub(super) fn for_each_block(&self, places: Range<usize>, mut tell: impl FnMut(NodeBlock)) {
+        let (from, to) = (self.round_and_zone_at(places.start), self.round_and_zone_at(places.end));
+        for (zone, ZoneNodes { nodes, set }) in self.zones.entries() {
             let before = |(turn, next): (usize, ZoneId)| nodes.len().min(turn + usize::from(zone < next));
             let nodes = &nodes[before(from)..before(to)];
             let Some((first, last)) = nodes.first().zip(nodes.last()) else { continue };
-            let ((first, low), (last, high)) = (bit_of(*first), bit_of(*last));
+            let ((first, low), (last, high)) = (word_and_mask(*first), word_and_mask(*last));
             for word in first..last + 1 {
                 let below = if word == first { low - 1 } else { 0 };
                 let above = if word == last { !(high | (high - 1)) } else { 0 };
-                tell(Stretch { zone, word, bits: set.word(word) & !below & !above });
+                tell(NodeBlock { zone, word, bits: set.word(word) & !below & !above });
             }
         }
     }
 
     /// Converts a position in the search order to its round (the node's index within its zone) and zone.
-    fn turn_at(&self, place: usize) -> (usize, ZoneId) {
+    fn round_and_zone_at(&self, place: usize) -> (usize, ZoneId) {
         if place == 0 || place >= self.len {
             return (place, ZoneId(0));
         }
         let (mut turn, mut left) = (0, place);
         loop {
             // Rounds have the same length until a zone runs out of nodes.
-            let longer = self.sizes().filter(|size| *size > turn);
+            let longer = self.zone_sizes().filter(|size| *size > turn);
             let (round, until) = longer.fold((0, usize::MAX), |(round, until), size| (round + 1, until.min(size)));
             if left < round * (until - turn) {
                 let mut zones = self.zones.ids().filter(|zone| self.zones[*zone].nodes.len() > turn);
@@ -105,22 +105,22 @@ impl Order {
     }
 
     /// Picks the n-th node of `among` in search order from `start`, where `lot` maps the number of candidates to n.
-    pub(super) fn pick(
+    pub(super) fn pick_nth(
         &self,
-        among: &mut Vec<Stretch>,
+        among: &mut Vec<NodeBlock>,
         start: usize,
         lot: impl FnOnce(usize) -> usize,
     ) -> Option<NodeId> {
-        let count = |among: &[Stretch], turn| -> usize {
+        let count = |among: &[NodeBlock], turn| -> usize {
             among
                 .iter()
-                .map(|some| self.before(*some, turn))
+                .map(|some| self.mask_before(*some, turn))
                 .filter(|bits| *bits != 0)
                 .map(|bits| bits.count_ones() as usize)
                 .sum()
         };
         let all: usize = among.iter().map(|some| some.len()).sum();
-        let mut left = if all > 1 { (count(among, self.turn_at(start)) + lot(all)) % all } else { 0 };
+        let mut left = if all > 1 { (count(among, self.round_and_zone_at(start)) + lot(all)) % all } else { 0 };
         while among.len() > 1 {
             // Quickselect: partition the candidates around the middle node of one zone, and keep one side.
             let of_zone = || (0..among.len()).filter(|place| among[*place].zone == among[0].zone);
@@ -128,14 +128,14 @@ impl Order {
             let middle = among[half];
             let node = middle.nodes().nth(middle.len() / 2)?;
             let turn = (self.zones[middle.zone].nodes.partition_point(|other| *other < node), middle.zone);
-            among[half].bits ^= bit_of(node).1;
+            among[half].bits ^= word_and_mask(node).1;
             let before = count(among, turn);
             if left == before {
                 return Some(node);
             }
             let is_before = left < before;
             among.retain_mut(|some| {
-                some.bits = self.before(*some, turn) ^ if is_before { 0 } else { some.bits };
+                some.bits = self.mask_before(*some, turn) ^ if is_before { 0 } else { some.bits };
                 some.bits != 0
             });
             left -= if is_before { 0 } else { before + 1 };
@@ -145,11 +145,11 @@ impl Order {
 
     /// The bitmask of the nodes in `some` that precede the given (round, zone) in search order.
     #[inline]
-    fn before(&self, some: Stretch, (turn, next): (usize, ZoneId)) -> u64 {
+    fn mask_before(&self, some: NodeBlock, (turn, next): (usize, ZoneId)) -> u64 {
         let Some(first) = self.zones[some.zone].nodes.get(turn + usize::from(some.zone < next)) else {
             return some.bits;
         };
-        let (word, bit) = bit_of(*first);
+        let (word, bit) = word_and_mask(*first);
         match some.word.cmp(&word) {
             Ordering::Less => some.bits,
             Ordering::Equal => some.bits & (bit - 1),
@@ -157,7 +157,7 @@ impl Order {
         }
     }
 
-    fn sizes(&self) -> impl Iterator<Item = usize> {
+    fn zone_sizes(&self) -> impl Iterator<Item = usize> {
         self.zones.iter().map(|zone| zone.nodes.len())
     }
 }
@@ -170,19 +170,21 @@ mod tests {
 
     proptest! {
         #[test]
-        fn stretches_are_the_nodes_at_their_places_and_lots_go_by_the_search(
+        fn node_blocks_and_random_picks_follow_the_search_order(
             zones in prop::collection::vec(prop::option::of(prop_oneof![0..5_u32, Just(2)]), 0..300),
             ends: [prop::sample::Index; 3],
         ) {
-            let mut order = Order::default();
+            let mut order = SearchOrder::default();
             for (node, zone) in (0..).zip(zones) {
-                order.set(NodeId(node), ZoneId(zone.unwrap_or(1)), true);
-                order.set(NodeId(node), ZoneId(zone.unwrap_or(1)), zone.is_some());
+                order.set_node(NodeId(node), ZoneId(zone.unwrap_or(1)), true);
+                order.set_node(NodeId(node), ZoneId(zone.unwrap_or(1)), zone.is_some());
             }
             let [one, other, start] = ends.map(|end| end.index(order.len() + 1));
             let (places, mut found) = (one.min(other)..one.max(other), Vec::new());
-            order.stretches(places.clone(), |some| found.extend((some.bits != 0).then_some(some)));
-            let picked: Option<Vec<_>> = (0..places.len()).map(|lot| order.pick(&mut found.clone(), start, |_| lot)).collect();
+            order.for_each_block(places.clone(), |some| found.extend((some.bits != 0).then_some(some)));
+            let picked: Option<Vec<_>> = (0..places.len()).map(
+                |lot| order.pick_nth(&mut found.clone(), start, |_| lot)
+            ).collect();
             let mut searched: Vec<_> = order.nodes().enumerate().collect();
             searched.rotate_left(start);
             searched.retain(|(place, _)| places.contains(place));

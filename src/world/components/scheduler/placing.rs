@@ -4,15 +4,15 @@
 
 use std::ops::Range;
 
-use super::bound::Bound;
-use super::cache::Cache;
-use super::classes::{Class, SCORE_MAX};
+use super::cache::SchedulerCache;
+use super::classes::{PodClass, SCORE_MAX};
 use super::filters::{Filters, Snapshot};
-use super::order::{Order, Stretch};
-use super::record::Machine;
-use super::spots::Spots;
+use super::order::{NodeBlock, SearchOrder};
+use super::pod_counts::WorkloadPodCounts;
+use super::record::StaticNodeInfo;
 use super::unschedulable::Unschedulable;
-use crate::base::id_set::bit_of;
+use super::volume_affinity::VolumeAffinity;
+use crate::base::id_set::word_and_mask;
 use crate::base::{Id, IdVec, Name};
 use crate::world::ids::{AppId, NodeId, ZoneId};
 use crate::world::messages::effects::Ctx;
@@ -21,50 +21,50 @@ use crate::world::spec::Spread;
 
 /// Clusters with fewer nodes are searched completely. In larger ones, the search looks for at least this many feasible
 /// nodes. Source: `minFeasibleNodesToFind`.
-const SAMPLE_MIN: usize = 100;
+const MIN_FEASIBLE_NODES: usize = 100;
 /// Adaptive percentage of nodes: 50 - nodes/125, at least 5. Source: `numFeasibleNodesToFind`.
-const SAMPLE_PERCENT: usize = 50;
-const SAMPLE_PERCENT_MIN: usize = 5;
-const SAMPLE_STEP: usize = 125;
+const BASE_FEASIBLE_PERCENT: usize = 50;
+const MIN_FEASIBLE_PERCENT: usize = 5;
+const NODES_PER_PERCENT_DROP: usize = 125;
 /// Weight of the topology spread score. Source: `algorithmprovider/registry.go`.
 const SPREAD_WEIGHT: i32 = 2;
 /// Soft default constraints: `maxSkew` 3 over hosts and 5 over zones. Source: `podtopologyspread/plugin.go`.
-const HOST_SKEW: u32 = 3;
-const ZONE_SKEW: u32 = 5;
+const DEFAULT_HOST_MAX_SKEW: u32 = 3;
+const DEFAULT_ZONE_MAX_SKEW: u32 = 5;
 
 /// The number of feasible nodes at which the search stops, in a cluster of `nodes` nodes.
-fn sample(nodes: usize) -> usize {
-    if nodes < SAMPLE_MIN {
+fn feasible_nodes_to_find(nodes: usize) -> usize {
+    if nodes < MIN_FEASIBLE_NODES {
         return nodes;
     }
-    let percent = SAMPLE_PERCENT.saturating_sub(nodes / SAMPLE_STEP).max(SAMPLE_PERCENT_MIN);
-    (nodes * percent / 100).max(SAMPLE_MIN)
+    let percent = BASE_FEASIBLE_PERCENT.saturating_sub(nodes / NODES_PER_PERCENT_DROP).max(MIN_FEASIBLE_PERCENT);
+    (nodes * percent / 100).max(MIN_FEASIBLE_NODES)
 }
 
 /// Scratch buffers for scheduling decisions, reused to avoid allocation, and the position of the next search.
 #[derive(Debug, Default)]
-pub(super) struct Placing {
+pub(super) struct NodePicker {
     /// Position at which the next search starts. It rotates so that every node is considered.
     start: usize,
     /// The feasible nodes, narrowed to the best-scoring ones at the end of a decision.
-    feasible: Vec<Stretch>,
+    feasible: Vec<NodeBlock>,
     /// For each block of feasible nodes, the best-scoring ones among those with the same topology spread score.
-    candidates: Vec<Candidates>,
+    candidates: Vec<EqualScoreNodes>,
     /// Topology spread scores, indexed by zone and by the number of the workload's non-terminating pods on the node.
-    spread: Vec<Spreading>,
+    spread: Vec<SpreadScore>,
 }
 
-impl Clone for Placing {
-    fn clone(&self) -> Placing {
-        Placing { start: self.start, ..Placing::default() }
+impl Clone for NodePicker {
+    fn clone(&self) -> NodePicker {
+        NodePicker { start: self.start, ..NodePicker::default() }
     }
 }
 
 /// A set of nodes with the same score.
 #[derive(Clone, Copy, Debug)]
-struct Candidates {
-    nodes: Stretch,
-    /// The score without topology spread. `spreading` is the nodes' index in [`Placing::spread`].
+struct EqualScoreNodes {
+    nodes: NodeBlock,
+    /// The score without topology spread. `spreading` is the nodes' index in [`NodePicker::spread`].
     score: i32,
     spreading: usize,
 }
@@ -72,52 +72,52 @@ struct Candidates {
 /// The topology spread score shared by the nodes of one zone that have the same number of the workload's
 /// non-terminating pods.
 #[derive(Clone, Copy, Debug, Default)]
-struct Spreading {
+struct SpreadScore {
     /// Whether any of these nodes is feasible.
     fits: bool,
     cost: f64,
     score: i32,
 }
 
-impl Placing {
+impl NodePicker {
     /// Picks the node for a pod of `app`. `pod` and `attempt` key the random tie-break.
-    pub(super) fn decide(
+    pub(super) fn pick_node(
         &mut self,
-        (app, volume): (AppId, Bound),
+        (app, volume): (AppId, VolumeAffinity),
         pod: Name,
         attempt: u64,
-        (cache, machines): (&mut Cache, &IdVec<NodeId, Machine>),
+        (cache, machines): (&mut SchedulerCache, &IdVec<NodeId, StaticNodeInfo>),
         ctx: &Ctx<'_>,
     ) -> Result<NodeId, Unschedulable> {
-        cache.look(app, machines, ctx);
-        let rules = ctx.store.layout().rules(ctx.spec, app);
+        cache.refresh_scores(app, machines, ctx);
+        let rules = ctx.store.layout().pod_rules(ctx.spec, app);
         let filters = Filters::new(app, volume, &rules, Snapshot { cache, machines }, ctx);
-        let (class, spots) = (cache.class(app), cache.spots(app));
-        let (start, plain) = (self.start % cache.order.len().max(1), filters.is_plain());
-        let fits = |node: &NodeId| filters.rejects(*node).is_none();
-        let fitting = |stretch: Stretch| {
-            let open = Stretch { bits: stretch.bits & class.scores(stretch.word).open(), ..stretch };
-            if plain { open.bits } else { open.nodes().filter(fits).map(|node| bit_of(node).1).sum() }
+        let (class, spots) = (cache.pod_class(app), cache.pod_counts(app));
+        let (start, plain) = (self.start % cache.order.len().max(1), filters.depends_only_on_node());
+        let fits = |node: &NodeId| filters.rejecting_filter(*node).is_none();
+        let fitting = |stretch: NodeBlock| {
+            let open = NodeBlock { bits: stretch.bits & class.block_scores(stretch.word).feasible_mask(), ..stretch };
+            if plain { open.bits } else { open.nodes().filter(fits).map(|node| word_and_mask(node).1).sum() }
         };
-        let feasible = self.filter(start, &cache.order, fitting);
-        self.score(spots, class, cache.order.zones());
+        let feasible = self.find_feasible_nodes(start, &cache.order, fitting);
+        self.score_nodes(spots, class, cache.order.zone_count());
         // The default constraints apply only to pods that have none of their own.
         if rules.spreads.is_empty() && ctx.spec.apps[app].spread != Spread::None {
             self.score_spread(spots, feasible);
         }
-        let total = |some: &Candidates| some.score + self.spread[some.spreading].score;
+        let total = |some: &EqualScoreNodes| some.score + self.spread[some.spreading].score;
         let best = self.candidates.iter().map(total).max();
         self.candidates.retain(|some| Some(total(some)) == best);
         self.feasible.clear();
         self.feasible.extend(self.candidates.iter().map(|some| some.nodes));
         let lot = |ties: usize| ctx.draw(Purpose::SchedulerTie, pod, attempt).below(ties as u64) as usize;
-        cache.order.pick(&mut self.feasible, start, lot).ok_or_else(|| filters.unschedulable())
+        cache.order.pick_nth(&mut self.feasible, start, lot).ok_or_else(|| filters.unschedulable_reasons())
     }
 
     /// Collects feasible nodes from position `start`, wrapping around, until enough are found. Returns their number.
-    fn filter(&mut self, start: usize, order: &Order, fitting: impl Fn(Stretch) -> u64) -> usize {
+    fn find_feasible_nodes(&mut self, start: usize, order: &SearchOrder, fitting: impl Fn(NodeBlock) -> u64) -> usize {
         self.feasible.clear();
-        let (enough, mut found) = (sample(order.len()), 0);
+        let (enough, mut found) = (feasible_nodes_to_find(order.len()), 0);
         for mut places in [start..order.len(), 0..start] {
             let mut step = 0;
             while !places.is_empty() {
@@ -125,7 +125,7 @@ impl Placing {
                 // fit.
                 let (missing, before) = (enough - found, self.feasible.len());
                 step = step.max(missing).min(places.len());
-                let more = self.pass(places.start..places.start + step, order, &fitting);
+                let more = self.filter_range(places.start..places.start + step, order, &fitting);
                 if more >= missing && step > missing {
                     self.feasible.truncate(before);
                     step /= 4;
@@ -143,10 +143,10 @@ impl Placing {
     }
 
     /// Appends the feasible nodes at positions `places` of the search order. Returns their number.
-    fn pass(&mut self, places: Range<usize>, order: &Order, fitting: impl Fn(Stretch) -> u64) -> usize {
+    fn filter_range(&mut self, places: Range<usize>, order: &SearchOrder, fitting: impl Fn(NodeBlock) -> u64) -> usize {
         let mut found = 0;
-        order.stretches(places, |stretch| {
-            let fit = Stretch { bits: fitting(stretch), ..stretch };
+        order.for_each_block(places, |stretch| {
+            let fit = NodeBlock { bits: fitting(stretch), ..stretch };
             if fit.bits != 0 {
                 found += fit.len();
                 self.feasible.push(fit);
@@ -156,17 +156,17 @@ impl Placing {
     }
 
     /// Scores the feasible nodes, excluding topology spread.
-    fn score(&mut self, spots: &Spots, class: &Class, zones: usize) {
-        let numbers = spots.numbers();
+    fn score_nodes(&mut self, spots: &WorkloadPodCounts, class: &PodClass, zones: usize) {
+        let numbers = spots.count_upper_bound();
         self.candidates.clear();
         self.spread.clear();
-        self.spread.resize(zones * numbers, Spreading::default());
+        self.spread.resize(zones * numbers, SpreadScore::default());
         for stretch in &self.feasible {
-            spots.part(stretch.word, stretch.bits, |alike, live| {
+            spots.group_by_count(stretch.word, stretch.bits, |alike, live| {
                 let spreading = stretch.zone.index() * numbers + live as usize;
-                let (score, bits) = class.scores(stretch.word).best(alike);
+                let (score, bits) = class.block_scores(stretch.word).best(alike);
                 self.spread[spreading].fits = true;
-                self.candidates.push(Candidates { nodes: Stretch { bits, ..*stretch }, score, spreading });
+                self.candidates.push(EqualScoreNodes { nodes: NodeBlock { bits, ..*stretch }, score, spreading });
             });
         }
     }
@@ -174,17 +174,17 @@ impl Placing {
     /// Scores the default soft topology spread constraints. Fewer of the workload's pods on the node and in the zone
     /// are better, and each count is weighted by the logarithm of the number of domains. Source:
     /// `podtopologyspread/scoring.go`.
-    fn score_spread(&mut self, spots: &Spots, feasible: usize) {
-        let numbers = spots.numbers();
+    fn score_spread(&mut self, spots: &WorkloadPodCounts, feasible: usize) {
+        let numbers = spots.count_upper_bound();
         let zones = self.spread.chunks(numbers).filter(|zone| zone.iter().any(|place| place.fits)).count();
         let host_weight = libm::log(feasible as f64 + 2.0);
         let zone_weight = libm::log(zones as f64 + 2.0);
         let (mut least, mut most) = (f64::MAX, 0.0_f64);
         for (at, place) in self.spread.iter_mut().enumerate().filter(|(_, place)| place.fits) {
             let cost = (at % numbers) as f64 * host_weight
-                + f64::from(HOST_SKEW - 1)
-                + f64::from(spots.in_zone(ZoneId::from_index(at / numbers))) * zone_weight
-                + f64::from(ZONE_SKEW - 1);
+                + f64::from(DEFAULT_HOST_MAX_SKEW - 1)
+                + f64::from(spots.count_in_zone(ZoneId::from_index(at / numbers))) * zone_weight
+                + f64::from(DEFAULT_ZONE_MAX_SKEW - 1);
             place.cost = libm::floor(cost + 0.5);
             (least, most) = (least.min(place.cost), most.max(place.cost));
         }
@@ -203,7 +203,7 @@ mod tests {
     #[test]
     fn large_clusters_are_sampled_as_documented() {
         for (nodes, want) in [(0, 0), (99, 99), (100, 100), (200, 100), (500, 230), (1000, 420), (6000, 300)] {
-            assert_eq!(sample(nodes), want, "{nodes}");
+            assert_eq!(feasible_nodes_to_find(nodes), want, "{nodes}");
         }
     }
 }

@@ -5,8 +5,8 @@
 //! added back in priority order, starting with those whose PodDisruptionBudget would be violated. PodDisruptionBudgets
 //! are best effort here, and are violated if there is no alternative. Victims are deleted gracefully, not evicted.
 
-use super::cache::Cache;
-use super::record::{Machine, Record, short_of};
+use super::cache::SchedulerCache;
+use super::record::{NodeRecord, StaticNodeInfo, insufficient_resource};
 use crate::base::{Id, IdVec, Time};
 use crate::world::ids::{BudgetId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
@@ -23,7 +23,7 @@ const PRIORITY_OFFSET: u64 = 1 << 31;
 
 /// A node and the pods to preempt on it.
 #[derive(Clone, Debug)]
-pub(super) struct Found {
+pub(super) struct PreemptionCandidate {
     pub(super) node: NodeId,
     pub(super) victims: Vec<PodId>,
 }
@@ -31,11 +31,11 @@ pub(super) struct Found {
 /// The cost of a preemption candidate; lower is better. The criteria follow `pickOneNodeForPreemption`:
 /// PodDisruptionBudget violations, highest victim priority, sum of priorities, number of victims, and age of the
 /// highest-priority victims.
-type Cost = (usize, u32, u64, usize, std::cmp::Reverse<Time>);
+type PreemptionCost = (usize, u32, u64, usize, std::cmp::Reverse<Time>);
 
 /// Whether a pod may preempt: some workload has a lower priority, and no lower-priority pod is still terminating on its
 /// nominated node. Source: `PodEligibleToPreemptOthers`.
-pub(super) fn may(pod: PodId, nominated: Option<NodeId>, cursor: Revision, ctx: &Ctx<'_>) -> bool {
+pub(super) fn may_preempt(pod: PodId, nominated: Option<NodeId>, cursor: Revision, ctx: &Ctx<'_>) -> bool {
     let priority = priority(pod, ctx);
     let leaves = |other: &PodId| {
         let object = ctx.store.pods().at(*other, cursor);
@@ -47,13 +47,13 @@ pub(super) fn may(pod: PodId, nominated: Option<NodeId>, cursor: Revision, ctx: 
 }
 
 /// Picks the cheapest preemption among `nodes`, which must pass every filter except capacity.
-pub(super) fn choose(
+pub(super) fn pick_candidate(
     pod: PodId,
     attempt: u32,
     mut nodes: Vec<NodeId>,
-    (cache, machines, cursor): (&Cache, &IdVec<NodeId, Machine>, Revision),
+    (cache, machines, cursor): (&SchedulerCache, &IdVec<NodeId, StaticNodeInfo>, Revision),
     ctx: &Ctx<'_>,
-) -> Option<Found> {
+) -> Option<PreemptionCandidate> {
     if nodes.is_empty() {
         return None;
     }
@@ -62,39 +62,40 @@ pub(super) fn choose(
     let enough = (nodes.len() * CANDIDATES_PERCENT / 100).max(CANDIDATES_MIN);
     nodes.rotate_left(draw as usize);
     let asked = &ctx.spec.apps[object.app];
-    let candidates = nodes.into_iter().filter_map(|node| victims(asked, node, (cache, &machines[node], cursor), ctx));
+    let candidates =
+        nodes.into_iter().filter_map(|node| select_victims(asked, node, (cache, &machines[node], cursor), ctx));
     candidates.take(enough).min_by_key(|(cost, _)| *cost).map(|(_, found)| found)
 }
 
 /// Selects the pods to preempt on a node. Returns `None` if preemption would not make the pod fit, or if it already
 /// fits.
-fn victims(
+fn select_victims(
     asked: &AppSpec,
     node: NodeId,
-    (cache, machine, cursor): (&Cache, &Machine, Revision),
+    (cache, machine, cursor): (&SchedulerCache, &StaticNodeInfo, Revision),
     ctx: &Ctx<'_>,
-) -> Option<(Cost, Found)> {
+) -> Option<(PreemptionCost, PreemptionCandidate)> {
     let mut record = *cache.nodes.get(node.index())?;
     let known = |pod: &PodId| {
         let object = ctx.store.pods().at(*pod, cursor)?;
         let less = ctx.spec.apps[object.app].priority < asked.priority;
         (less && cache.node_of(*pod) == Some(node)).then_some((*pod, object))
     };
-    let mut lesser: Pods = ctx.store.pods_on(node).iter().filter_map(known).collect();
+    let mut lesser: PodList = ctx.store.pods_on(node).iter().filter_map(known).collect();
     lesser.sort_by_key(|(pod, object)| (std::cmp::Reverse(ctx.spec.apps[object.app].priority), object.created, *pod));
-    lesser.iter().for_each(|(_, object)| leaves(&mut record, &ctx.spec.apps[object.app]));
-    if lesser.is_empty() || short_of(asked, &record, machine).is_some() {
+    lesser.iter().for_each(|(_, object)| subtract_requests(&mut record, &ctx.spec.apps[object.app]));
+    if lesser.is_empty() || insufficient_resource(asked, &record, machine).is_some() {
         return None;
     }
-    let (breaking, others) = by_budget(&lesser, cursor, ctx);
-    let mut found = Found { node, victims: Vec::new() };
+    let (breaking, others) = split_by_pdb_violation(&lesser, cursor, ctx);
+    let mut found = PreemptionCandidate { node, victims: Vec::new() };
     let mut broken = 0;
     for (breaks, pods) in [(true, breaking), (false, others)] {
         for (pod, object) in pods {
             let app = &ctx.spec.apps[object.app];
-            comes(&mut record, app);
-            if short_of(asked, &record, machine).is_some() {
-                leaves(&mut record, app);
+            add_requests(&mut record, app);
+            if insufficient_resource(asked, &record, machine).is_some() {
+                subtract_requests(&mut record, app);
                 found.victims.push(pod);
                 broken += usize::from(breaks);
             }
@@ -108,11 +109,11 @@ fn victims(
     Some(((broken, highest, sum, found.victims.len(), std::cmp::Reverse(since)), found))
 }
 
-type Pods = Vec<(PodId, PodObject)>;
+type PodList = Vec<(PodId, PodObject)>;
 
 /// Splits pods into those whose removal would violate a PodDisruptionBudget, and the rest. Source:
 /// `filterPodsWithPDBViolation`.
-fn by_budget(pods: &[(PodId, PodObject)], cursor: Revision, ctx: &Ctx<'_>) -> (Pods, Pods) {
+fn split_by_pdb_violation(pods: &[(PodId, PodObject)], cursor: Revision, ctx: &Ctx<'_>) -> (PodList, PodList) {
     let mut taken: Vec<(BudgetId, u32)> = Vec::new();
     pods.iter().copied().partition(|(_, object)| {
         let mut breaks = false;
@@ -133,10 +134,10 @@ fn priority(pod: PodId, ctx: &Ctx<'_>) -> u32 {
     ctx.spec.apps[ctx.store.pods().app(pod)].priority
 }
 
-fn leaves(record: &mut Record, app: &AppSpec) {
+fn subtract_requests(record: &mut NodeRecord, app: &AppSpec) {
     (record.cpu, record.memory, record.pods) = (record.cpu - app.cpu, record.memory - app.memory, record.pods - 1);
 }
 
-fn comes(record: &mut Record, app: &AppSpec) {
+fn add_requests(record: &mut NodeRecord, app: &AppSpec) {
     (record.cpu, record.memory, record.pods) = (record.cpu + app.cpu, record.memory + app.memory, record.pods + 1);
 }

@@ -15,16 +15,16 @@ use crate::world::ids::PodId;
 
 /// Initial back-off after a failed scheduling attempt. It doubles with each attempt. Source:
 /// `DefaultPodInitialBackoffDuration`.
-const BACKOFF_FIRST: Span = Span::secs(1);
+const BACKOFF_INITIAL: Span = Span::secs(1);
 /// Longest back-off. Source: `DefaultPodMaxBackoffDuration`.
 const BACKOFF_MAX: Span = Span::secs(10);
 /// The back-off queue is flushed this often. Source: `flushBackoffQCompleted`.
-const BACKOFF_FLUSH: Span = Span::secs(1);
+const BACKOFF_FLUSH_INTERVAL: Span = Span::secs(1);
 /// Interval at which long-unschedulable pods are moved back for a retry. Source: `flushUnschedulableQLeftover`.
-const LEFTOVER_FLUSH: Span = Span::secs(30);
+const UNSCHEDULABLE_FLUSH_INTERVAL: Span = Span::secs(30);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Stage {
+enum QueueStage {
     Active,
     BackOff,
     Unschedulable,
@@ -33,9 +33,9 @@ enum Stage {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Waiting {
-    stage: Stage,
-    rank: Rank,
+struct QueuedPod {
+    stage: QueueStage,
+    rank: QueueRank,
     attempts: u32,
     /// When the pod's last attempt ended, or when it was first queued.
     since: Time,
@@ -45,7 +45,7 @@ struct Waiting {
 
 /// Orders pods for scheduling: highest priority first, then longest wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Rank {
+struct QueueRank {
     priority: Reverse<u32>,
     first_queued: Time,
     pod: PodId,
@@ -53,18 +53,18 @@ struct Rank {
 
 /// The pods that are waiting to be scheduled.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Queue {
-    pods: BTreeMap<PodId, Waiting>,
-    active: BTreeSet<Rank>,
+pub(super) struct SchedulingQueue {
+    pods: BTreeMap<PodId, QueuedPod>,
+    active: BTreeSet<QueueRank>,
     /// The pods in back-off that an idle scheduler takes early. Excludes those whose binding failed.
-    early: BTreeSet<Rank>,
+    early: BTreeSet<QueueRank>,
     /// Whether an idle scheduler takes pods before their back-off has expired.
     takes_backed_off: bool,
 }
 
-impl Queue {
-    pub(super) fn new(takes_backed_off: bool) -> Queue {
-        Queue { takes_backed_off, ..Queue::default() }
+impl SchedulingQueue {
+    pub(super) fn new(takes_backed_off: bool) -> SchedulingQueue {
+        SchedulingQueue { takes_backed_off, ..SchedulingQueue::default() }
     }
     /// Whether the pod is in the queue, at any stage.
     pub(super) fn contains(&self, pod: PodId) -> bool {
@@ -72,8 +72,8 @@ impl Queue {
     }
     /// Adds a new unbound pod to the active queue.
     pub(super) fn add(&mut self, pod: PodId, priority: u32, now: Time) {
-        let rank = Rank { priority: Reverse(priority), first_queued: now, pod };
-        let waiting = Waiting { stage: Stage::Active, rank, attempts: 0, since: now, due: Time::NEVER };
+        let rank = QueueRank { priority: Reverse(priority), first_queued: now, pod };
+        let waiting = QueuedPod { stage: QueueStage::Active, rank, attempts: 0, since: now, due: Time::NEVER };
         if self.pods.insert(pod, waiting).is_none() {
             self.active.insert(rank);
         }
@@ -87,64 +87,64 @@ impl Queue {
     }
     /// Takes the next pod to schedule. Also returns its attempt number, starting at 1.
     pub(super) fn pop(&mut self) -> Option<(PodId, u32)> {
-        let Rank { pod, .. } = self.active.pop_first().or_else(|| self.early.pop_first())?;
+        let QueueRank { pod, .. } = self.active.pop_first().or_else(|| self.early.pop_first())?;
         let waiting = self.pods.get_mut(&pod)?;
-        waiting.stage = Stage::UnderWay;
+        waiting.stage = QueueStage::UnderWay;
         waiting.attempts += 1;
         Some((pod, waiting.attempts))
     }
     /// Requeues a pod for which no node was found, or whose binding failed (`error`). `leftover` is the maximum time in
     /// the unschedulable queue. Returns when to flush the pod.
-    pub(super) fn put_back(&mut self, pod: PodId, error: bool, now: Time, leftover: Span) -> Option<Time> {
+    pub(super) fn requeue(&mut self, pod: PodId, error: bool, now: Time, leftover: Span) -> Option<Time> {
         let waiting = self.pods.get_mut(&pod)?;
         waiting.since = now;
         if error {
-            waiting.stage = Stage::BackOff;
-            waiting.due = (now + waiting.backoff()).next_tick(Time::ZERO, BACKOFF_FLUSH);
+            waiting.stage = QueueStage::BackOff;
+            waiting.due = (now + waiting.backoff()).next_tick(Time::ZERO, BACKOFF_FLUSH_INTERVAL);
         } else {
-            waiting.stage = Stage::Unschedulable;
-            waiting.due = (now + leftover).next_tick(Time::ZERO, LEFTOVER_FLUSH);
+            waiting.stage = QueueStage::Unschedulable;
+            waiting.due = (now + leftover).next_tick(Time::ZERO, UNSCHEDULABLE_FLUSH_INTERVAL);
         }
         Some(waiting.due)
     }
     /// Reactivates the unschedulable pods that a cluster change may help. Pods with back-off remaining move to the
     /// back-off queue and are returned with their flush times.
-    pub(super) fn retry(&mut self, now: Time, may_help: impl Fn(PodId) -> bool) -> Vec<(PodId, Time)> {
+    pub(super) fn retry_unschedulable(&mut self, now: Time, may_help: impl Fn(PodId) -> bool) -> Vec<(PodId, Time)> {
         let mut backing_off = Vec::new();
         for (pod, waiting) in &mut self.pods {
-            if waiting.stage != Stage::Unschedulable || !may_help(*pod) {
+            if waiting.stage != QueueStage::Unschedulable || !may_help(*pod) {
                 continue;
             }
             let until = waiting.since + waiting.backoff();
             if until > now {
-                waiting.stage = Stage::BackOff;
-                waiting.due = until.next_tick(Time::ZERO, BACKOFF_FLUSH);
+                waiting.stage = QueueStage::BackOff;
+                waiting.due = until.next_tick(Time::ZERO, BACKOFF_FLUSH_INTERVAL);
                 backing_off.push((*pod, waiting.due));
                 self.early.extend(self.takes_backed_off.then_some(waiting.rank));
             } else {
-                waiting.stage = Stage::Active;
+                waiting.stage = QueueStage::Active;
                 self.active.insert(waiting.rank);
             }
         }
         backing_off
     }
     /// Moves a pod to the active queue if its flush is due at `now`. Stale flush events are ignored.
-    pub(super) fn flush(&mut self, pod: PodId, now: Time) {
+    pub(super) fn activate_if_due(&mut self, pod: PodId, now: Time) {
         let Some(waiting) = self.pods.get_mut(&pod).filter(|waiting| waiting.due == now) else { return };
         match waiting.stage {
-            Stage::BackOff | Stage::Unschedulable => {
-                waiting.stage = Stage::Active;
+            QueueStage::BackOff | QueueStage::Unschedulable => {
+                waiting.stage = QueueStage::Active;
                 waiting.due = Time::NEVER;
                 self.early.remove(&waiting.rank);
                 self.active.insert(waiting.rank);
             }
-            Stage::Active | Stage::UnderWay => {}
+            QueueStage::Active | QueueStage::UnderWay => {}
         }
     }
 }
 
-impl Waiting {
+impl QueuedPod {
     fn backoff(&self) -> Span {
-        (BACKOFF_FIRST * (1 << self.attempts.saturating_sub(1).min(10))).min(BACKOFF_MAX)
+        (BACKOFF_INITIAL * (1 << self.attempts.saturating_sub(1).min(10))).min(BACKOFF_MAX)
     }
 }

@@ -3,18 +3,18 @@
 //! Based on the bit-sliced index of O'Neil and Quass, "Improved query performance with variant indexes", SIGMOD 1997.
 
 /// Bits per score. The maximum score is 500: 100 for each of two resource plugins, and 100 at weight 3 for taints.
-const DIGITS: usize = 9;
+const SCORE_BITS: usize = 9;
 
 /// The scores of 64 nodes. Each node is identified by one bit of a `u64`.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Scores {
+pub(super) struct BlockScores {
     /// Bitmask of the feasible nodes. The others have no score.
     open: u64,
-    digits: [u64; DIGITS],
+    digits: [u64; SCORE_BITS],
 }
 
-impl Scores {
-    pub(super) const fn open(&self) -> u64 {
+impl BlockScores {
+    pub(super) const fn feasible_mask(&self) -> u64 {
         self.open
     }
 
@@ -24,7 +24,7 @@ impl Scores {
 
     pub(super) fn set(&mut self, node: u64, score: Option<i32>) {
         debug_assert!(
-            score.is_none_or(|score| score >> DIGITS == 0),
+            score.is_none_or(|score| score >> SCORE_BITS == 0),
             "the simulated scheduler computed a node score that is too large to store"
         );
         let with = |nodes: u64, inside: bool| nodes & !node | (node * u64::from(inside));
@@ -52,11 +52,11 @@ mod tests {
 
     proptest! {
         #[test]
-        fn the_best_are_those_that_a_look_at_each_finds(
+        fn bit_sliced_best_score_matches_a_linear_scan(
             given in prop::collection::vec((0..64_usize, prop::option::of(prop_oneof![0..=500, 499..=500])), 1..200),
             asked: u64,
         ) {
-            let (mut scores, mut plain) = (Scores::default(), [None; 64]);
+            let (mut scores, mut plain) = (BlockScores::default(), [None; 64]);
             for (node, score) in given {
                 scores.set(1 << node, score);
                 plain[node] = score;
@@ -64,7 +64,7 @@ mod tests {
             let among = || (0..64).filter(|node| asked >> node & 1 == 1);
             let best = among().filter_map(|node| plain[node]).max().unwrap_or(0);
             let ties = among().filter(|node| plain[*node] == Some(best)).map(|node| 1 << node).sum();
-            prop_assert_eq!(scores.best(asked & scores.open()), (best, ties));
+            prop_assert_eq!(scores.best(asked & scores.feasible_mask()), (best, ties));
         }
     }
 }

@@ -51,7 +51,7 @@ impl Filter {
     ];
 
     /// Describes the nodes that this filter rejects. Follows a count in a message.
-    pub(crate) const fn rejected_nodes(self) -> &'static str {
+    pub(crate) const fn describe_rejected_nodes(self) -> &'static str {
         match self {
             Filter::Cordoned => "cordoned",
             Filter::Tainted => "with an untolerated taint",
@@ -85,7 +85,7 @@ impl Unschedulable {
     pub fn by(&self, filter: Filter) -> u32 {
         self.failed[filter as usize]
     }
-    pub(super) fn count(&mut self, filter: Filter) {
+    pub(super) fn count_rejection(&mut self, filter: Filter) {
         self.failed[filter as usize] += 1;
     }
 }
@@ -104,7 +104,7 @@ impl fmt::Display for Unschedulable {
         write!(f, "0/{} nodes are available", self.nodes)?;
         let mut separator = ": ";
         for filter in Filter::ALL.into_iter().filter(|filter| self.by(*filter) > 0) {
-            write!(f, "{separator}{} {}", self.by(filter), filter.rejected_nodes())?;
+            write!(f, "{separator}{} {}", self.by(filter), filter.describe_rejected_nodes())?;
             separator = ", ";
         }
         match self.volume {

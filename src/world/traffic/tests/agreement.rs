@@ -1,6 +1,6 @@
 //! Checks that per-interval counts agree with individually simulated requests for the same cluster history.
 
-use super::scene::{Scene, at, kept, one_group, rate, sigterm_is};
+use super::harness::{Harness, at_ms, set_on_sigterm, set_rate, spec_with_one_group, use_keep_alive};
 use crate::base::Span;
 use crate::engine::Dist;
 use crate::world::ids::AppId;
@@ -10,13 +10,13 @@ use crate::world::spec::{Arrivals, Connections, OnSigterm, Settling, Spec};
 const SEEDS: u32 = 300;
 
 /// Returns the mean and variance, over `seeds`, of refused, reset, black-holed and sent requests.
-fn moments(spec: &Spec, seeds: std::ops::Range<u32>) -> [(f64, f64); 4] {
+fn means_and_variances(spec: &Spec, seeds: std::ops::Range<u32>) -> [(f64, f64); 4] {
     let mut sums = [(0.0, 0.0); 4];
     let count = f64::from(seeds.end - seeds.start);
     for seed in seeds {
-        let mut scene = Scene::new(spec.clone(), u64::from(seed), 4);
-        scene.act(9_960, |traffic, ctx| traffic.processors_work(at(10_300), ctx));
-        scene.delete_first(400);
+        let mut scene = Harness::new(spec.clone(), u64::from(seed), 4);
+        scene.act_at(9_960, |traffic, ctx| traffic.processors_work(at_ms(10_300), ctx));
+        scene.delete_first_pod(400);
         let ledger = scene.finish(12_000);
         let lost = [Loss::Refused, Loss::Reset, Loss::BlackHole].map(|loss| ledger.lost_by(loss));
         for (sum, value) in sums.iter_mut().zip([lost[0], lost[1], lost[2], ledger.sent]) {
@@ -28,28 +28,28 @@ fn moments(spec: &Spec, seeds: std::ops::Range<u32>) -> [(f64, f64); 4] {
 }
 
 /// Asserts that both simulation modes agree in means and variances.
-fn agree(change: impl Fn(&mut Spec, &mut crate::world::spec::GroupSpec)) {
-    compare(true, change);
+fn assert_modes_agree(change: impl Fn(&mut Spec, &mut crate::world::spec::GroupSpec)) {
+    compare_modes(true, change);
 }
 
 /// Asserts that both simulation modes agree in means only, for cases where per-interval counts have more variance. With
 /// evenly spaced arrivals, counts treat send times as independent. With a mostly busy pool, counts ignore that a
 /// connection carries one request at a time.
-fn agree_in_means(change: impl Fn(&mut Spec, &mut crate::world::spec::GroupSpec)) {
-    compare(false, change);
+fn assert_means_agree(change: impl Fn(&mut Spec, &mut crate::world::spec::GroupSpec)) {
+    compare_modes(false, change);
 }
 
-fn compare(variances: bool, change: impl Fn(&mut Spec, &mut crate::world::spec::GroupSpec)) {
+fn compare_modes(variances: bool, change: impl Fn(&mut Spec, &mut crate::world::spec::GroupSpec)) {
     let spec = |settling| {
-        one_group(|spec, group| {
-            sigterm_is(spec, OnSigterm::Exit);
-            rate(group, 400);
+        spec_with_one_group(|spec, group| {
+            set_on_sigterm(spec, OnSigterm::Exit);
+            set_rate(group, 400);
             group.settling = settling;
             change(spec, group);
         })
     };
-    let counts = moments(&spec(Settling::Interval), 0..SEEDS);
-    let calls = moments(&spec(Settling::PerRequest), SEEDS..2 * SEEDS);
+    let counts = means_and_variances(&spec(Settling::Interval), 0..SEEDS);
+    let calls = means_and_variances(&spec(Settling::PerRequest), SEEDS..2 * SEEDS);
     for (place, (one, other)) in counts.into_iter().zip(calls).enumerate() {
         let error = libm::sqrt((one.1 + other.1) / f64::from(SEEDS));
         let z = (one.0 - other.0) / error.max(1e-9);
@@ -67,13 +67,15 @@ fn compare(variances: bool, change: impl Fn(&mut Spec, &mut crate::world::spec::
 }
 
 #[test]
-fn counts_and_single_requests_agree_for_new_connections() {
-    agree(|spec, _| spec.apps[AppId(0)].latency = Dist::Exponential { base: Span::ZERO, mean: Span::millis(20) });
+fn interval_and_per_request_modes_agree_for_new_connections() {
+    assert_modes_agree(|spec, _| {
+        spec.apps[AppId(0)].latency = Dist::Exponential { base: Span::ZERO, mean: Span::millis(20) }
+    });
 }
 
 #[test]
-fn counts_and_single_requests_agree_for_the_connection_used_last() {
-    agree(|spec, group| {
+fn interval_and_per_request_modes_agree_for_mru_pools() {
+    assert_modes_agree(|spec, group| {
         spec.apps[AppId(0)].latency = Dist::Exponential { base: Span::ZERO, mean: Span::millis(10) };
         group.connections = Connections::LastUsed;
         group.idempotent = false;
@@ -81,8 +83,8 @@ fn counts_and_single_requests_agree_for_the_connection_used_last() {
 }
 
 #[test]
-fn counts_and_single_requests_agree_for_the_connection_used_last_at_equal_gaps() {
-    agree_in_means(|spec, group| {
+fn interval_and_per_request_modes_agree_for_mru_pools_with_even_arrivals() {
+    assert_means_agree(|spec, group| {
         spec.apps[AppId(0)].latency = Dist::Uniform { low: Span::millis(2), high: Span::millis(12) };
         group.connections = Connections::LastUsed;
         group.arrivals = Arrivals::Constant;
@@ -91,20 +93,20 @@ fn counts_and_single_requests_agree_for_the_connection_used_last_at_equal_gaps()
 }
 
 #[test]
-fn counts_and_single_requests_agree_while_processors_are_at_work() {
+fn interval_and_per_request_modes_agree_under_cpu_contention() {
     let busy = |spec: &mut Spec| {
         let app = &mut spec.apps[AppId(0)];
         app.latency = Dist::Uniform { low: Span::millis(2), high: Span::millis(8) };
         app.latency_busy = Some(Dist::Uniform { low: Span::millis(15), high: Span::millis(60) });
     };
-    agree(|spec, _| busy(spec));
-    agree_in_means(|spec, group| {
+    assert_modes_agree(|spec, _| busy(spec));
+    assert_means_agree(|spec, group| {
         busy(spec);
         (group.connections, group.idempotent) = (Connections::LastUsed, false);
     });
 }
 
 #[test]
-fn counts_and_single_requests_agree_for_kept_alive_connections() {
-    agree(|_, group| kept(group, false));
+fn interval_and_per_request_modes_agree_for_keep_alive_connections() {
+    assert_modes_agree(|_, group| use_keep_alive(group, false));
 }

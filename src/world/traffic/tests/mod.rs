@@ -1,12 +1,12 @@
 //! Tests of the traffic model on a small fake cluster.
 
+mod accounting;
 mod agreement;
-mod balance;
+mod black_holes;
 mod costs;
-mod holes;
-mod places;
-mod processors;
+mod cpu_contention;
+mod harness;
 mod queues;
 mod race;
-mod scene;
-mod windows;
+mod routing;
+mod termination;

@@ -1,22 +1,22 @@
 //! Tests of request queues and retries.
 
-use super::scene::{Scene, one_group, rate, sigterm_is};
+use super::harness::{Harness, set_on_sigterm, set_rate, spec_with_one_group};
 use crate::base::{Ratio, Span};
 use crate::world::ids::AppId;
 use crate::world::messages::fact::Loss;
 use crate::world::spec::{Arrivals, OnSigterm, Settling};
-use crate::world::testkit::ms;
+use crate::world::testkit::fixed_ms;
 
 #[test]
-fn an_app_that_is_asked_for_too_much_answers_too_late_and_so_hardly_anybody() {
+fn an_overloaded_workload_times_out_almost_every_request() {
     let run = |per_sec| {
-        let spec = one_group(|spec, group| {
+        let spec = spec_with_one_group(|spec, group| {
             let app = &mut spec.apps[AppId(0)];
-            (app.concurrency, app.latency) = (Some(2), ms(100));
+            (app.concurrency, app.latency) = (Some(2), fixed_ms(100));
             group.arrivals = Arrivals::Constant;
-            rate(group, per_sec);
+            set_rate(group, per_sec);
         });
-        let mut scene = Scene::new(spec, 4, 1);
+        let mut scene = Harness::new(spec, 4, 1);
         scene.finish(30_000)
     };
     // Capacity is 20 requests per second: two at a time, 100 ms each.
@@ -31,13 +31,13 @@ fn an_app_that_is_asked_for_too_much_answers_too_late_and_so_hardly_anybody() {
 fn a_retry_finds_another_pod_three_times_in_four() {
     for settling in [Settling::Interval, Settling::PerRequest] {
         let lost = |retries| {
-            let spec = one_group(|spec, group| {
-                sigterm_is(spec, OnSigterm::Exit);
-                rate(group, 2_000);
+            let spec = spec_with_one_group(|spec, group| {
+                set_on_sigterm(spec, OnSigterm::Exit);
+                set_rate(group, 2_000);
                 (group.settling, group.retries, group.retry_backoff) = (settling, retries, Span::millis(10));
             });
-            let mut scene = Scene::new(spec, 4, 4);
-            scene.delete_first(200);
+            let mut scene = Harness::new(spec, 4, 4);
+            scene.delete_first_pod(200);
             let ledger = scene.finish(20_000);
             (ledger.lost_in_all(), ledger.attempts - ledger.sent)
         };
@@ -51,22 +51,22 @@ fn a_retry_finds_another_pod_three_times_in_four() {
 
 #[test]
 fn a_retry_budget_bounds_the_retries() {
-    let spec = one_group(|spec, group| {
-        sigterm_is(spec, OnSigterm::Exit);
-        rate(group, 1_000);
+    let spec = spec_with_one_group(|spec, group| {
+        set_on_sigterm(spec, OnSigterm::Exit);
+        set_rate(group, 1_000);
         (group.retries, group.retry_budget) = (3, Some(Ratio::from_ppm(1_000)));
     });
-    let mut scene = Scene::new(spec, 4, 4);
-    scene.delete_first(200);
+    let mut scene = Harness::new(spec, 4, 4);
+    scene.delete_first_pod(200);
     let ledger = scene.finish(12_000);
     assert!(ledger.attempts - ledger.sent <= 12, "{ledger:?}");
     assert!(ledger.lost_in_all() > 10);
 }
 
 #[test]
-fn requests_slower_than_their_clients_wait_are_given_up() {
-    let spec = one_group(|spec, _| spec.apps[AppId(0)].latency = ms(3_000));
-    let mut scene = Scene::new(spec, 4, 2);
+fn requests_slower_than_the_client_timeout_are_abandoned() {
+    let spec = spec_with_one_group(|spec, _| spec.apps[AppId(0)].latency = fixed_ms(3_000));
+    let mut scene = Harness::new(spec, 4, 2);
     let ledger = scene.finish(10_000);
     assert_eq!((ledger.abandoned, ledger.exposed), (ledger.sent, Span::ZERO));
 }

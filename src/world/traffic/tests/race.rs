@@ -1,6 +1,6 @@
 //! Checks the race between a listener closing and its endpoint's removal against a closed-form result.
 
-use super::scene::{Scene, one_group, rate, sigterm_is};
+use super::harness::{Harness, set_on_sigterm, set_rate, spec_with_one_group};
 use crate::base::{Name, Span};
 use crate::engine::{Dist, Draws, normal_quantile};
 use crate::world::ids::AppId;
@@ -8,29 +8,30 @@ use crate::world::messages::fact::Loss;
 use crate::world::spec::OnSigterm;
 use crate::world::store::Endpoint;
 
-const CLOSE: Span = Span::millis(5_000);
-const REMOVAL: Span = Span::millis(15_000);
+const MEAN_CLOSE_DELAY: Span = Span::millis(5_000);
+const MEAN_REMOVAL_DELAY: Span = Span::millis(15_000);
 
 /// Returns the mean number of refused requests and the half-width of its 99.99% confidence interval. In each trial,
 /// with its own seed, the pod's exit and the rule update follow SIGTERM after independent exponential delays.
-fn refused(trials: u64) -> (f64, f64) {
-    let spec = one_group(|spec, group| {
-        sigterm_is(spec, OnSigterm::Exit);
+fn simulated_refusals(trials: u64) -> (f64, f64) {
+    let spec = spec_with_one_group(|spec, group| {
+        set_on_sigterm(spec, OnSigterm::Exit);
         let app = &mut spec.apps[AppId(0)];
-        (app.reaction, app.latency) = (Dist::Exponential { base: Span::ZERO, mean: CLOSE }, Dist::Fixed(Span::ZERO));
-        rate(group, 2);
+        (app.reaction, app.latency) =
+            (Dist::Exponential { base: Span::ZERO, mean: MEAN_CLOSE_DELAY }, Dist::Fixed(Span::ZERO));
+        set_rate(group, 2);
     });
-    let removal = Dist::Exponential { base: Span::ZERO, mean: REMOVAL };
+    let removal = Dist::Exponential { base: Span::ZERO, mean: MEAN_REMOVAL_DELAY };
     let (mut sum, mut squares) = (0.0, 0.0);
     for trial in 0..trials {
-        let mut scene = Scene::new(spec.clone(), trial, 2);
+        let mut scene = Harness::new(spec.clone(), trial, 2);
         let pod = scene.pods[0];
-        scene.endpoint(pod, Endpoint::Absent);
-        scene.act(1_000, |traffic, ctx| traffic.sigterm(pod, ctx));
+        scene.set_endpoint(pod, Endpoint::Absent);
+        scene.act_at(1_000, |traffic, ctx| traffic.sigterm(pod, ctx));
         let lag = removal.sample(&mut Draws::new(trial, 1).at(0, Name::new("removal"), 0));
-        // `Scene` takes times in whole milliseconds.
+        // `Harness` takes times in whole milliseconds.
         let lag = (lag.as_nanos() + 500_000) / 1_000_000;
-        scene.program(1_000 + lag);
+        scene.sync_client_rules(1_000 + lag);
         let ledger = scene.finish(1_000 + lag);
         let refused = ledger.lost_by(Loss::Refused) as f64;
         sum += refused;
@@ -44,22 +45,22 @@ fn refused(trials: u64) -> (f64, f64) {
 
 /// Returns the expected number of refused requests. The pod gets one request per second. The rule update comes after
 /// the close with probability c / (c + r), and then lags by an exponential time with rate r.
-fn expected() -> f64 {
-    let [c, r] = [CLOSE, REMOVAL].map(|mean| 1.0 / mean.as_secs_f64());
+fn expected_refusals() -> f64 {
+    let [c, r] = [MEAN_CLOSE_DELAY, MEAN_REMOVAL_DELAY].map(|mean| 1.0 / mean.as_secs_f64());
     c / (r * (c + r))
 }
 
 #[test]
-fn a_pod_refuses_as_many_requests_before_the_rules_follow_as_theory_says() {
-    let (mean, half) = refused(40_000);
-    assert!((mean - expected()).abs() < half, "{} instead of {mean} +- {half}", expected());
-    assert!(half < 0.04 * expected(), "{half} is too wide");
+fn refusals_before_endpoint_removal_match_the_closed_form() {
+    let (mean, half) = simulated_refusals(40_000);
+    assert!((mean - expected_refusals()).abs() < half, "{} instead of {mean} +- {half}", expected_refusals());
+    assert!(half < 0.04 * expected_refusals(), "{half} is too wide");
 }
 
 #[test]
 #[ignore = "takes minutes: .ci/soak closed-forms"]
-fn a_million_pods_refuse_as_many_requests_as_theory_says() {
-    let (mean, half) = refused(1_000_000);
-    println!("refused requests: {:.4}, simulated {:.4} to {:.4}", expected(), mean - half, mean + half);
-    assert!((mean - expected()).abs() < half, "{} instead of {mean} +- {half}", expected());
+fn refusals_over_a_million_trials_match_the_closed_form() {
+    let (mean, half) = simulated_refusals(1_000_000);
+    println!("refused requests: {:.4}, simulated {:.4} to {:.4}", expected_refusals(), mean - half, mean + half);
+    assert!((mean - expected_refusals()).abs() < half, "{} instead of {mean} +- {half}", expected_refusals());
 }

@@ -3,14 +3,14 @@
 
 use proptest::prelude::*;
 
-use super::script::{Script, changing_script, script, setup};
+use super::script::{Script, any_config, any_membership_script, any_script};
 use super::*;
 
 /// Runs a script and returns all emitted notices and trace events, sorted by time and then by text, and the number of
 /// events processed.
-fn seen(setup: Setup, seed: u64, script: &Script) -> (Vec<(Time, String)>, u64) {
-    let mut lab = setup.lab(seed);
-    lab.play(script);
+fn record_run(setup: HarnessConfig, seed: u64, script: &Script) -> (Vec<(Time, String)>, u64) {
+    let mut lab = setup.build(seed);
+    lab.run_script(script);
     let notices = lab.notices.iter().map(|(at, notice)| (*at, format!("{notice:?}")));
     let facts = lab.facts.iter().map(|(at, fact)| (*at, format!("{fact:?}")));
     let mut seen: Vec<_> = notices.chain(facts).collect();
@@ -19,24 +19,28 @@ fn seen(setup: Setup, seed: u64, script: &Script) -> (Vec<(Time, String)>, u64) 
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: cases(300), failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: proptest_cases(300), failure_persistence: None, ..ProptestConfig::default()
+    })]
 
     // Both modes must agree to the nanosecond on leaders and terms, on when members stop and resume serving, and on the
     // outcome of every write.
     #[test]
-    fn what_is_not_an_event_happens_all_the_same((setup, seed) in setup(), script in script(40)) {
-        agree(setup, seed, &script)?;
+    fn normal_and_eager_mode_agree_under_faults((setup, seed) in any_config(), script in any_script(40)) {
+        assert_modes_agree(setup, seed, &script)?;
     }
 
     #[test]
-    fn and_so_does_what_changes_the_group((setup, seed) in setup(), script in changing_script(40)) {
-        agree(setup, seed, &script)?;
+    fn normal_and_eager_mode_agree_under_membership_changes(
+        (setup, seed) in any_config(), script in any_membership_script(40)
+    ) {
+        assert_modes_agree(setup, seed, &script)?;
     }
 }
 
-fn agree(setup: Setup, seed: u64, script: &Script) -> Result<(), TestCaseError> {
-    let (usual, events) = seen(setup, seed, script);
-    let (eager, eager_events) = seen(Setup { eager: true, ..setup }, seed, script);
+fn assert_modes_agree(setup: HarnessConfig, seed: u64, script: &Script) -> Result<(), TestCaseError> {
+    let (usual, events) = record_run(setup, seed, script);
+    let (eager, eager_events) = record_run(HarnessConfig { eager: true, ..setup }, seed, script);
     let apart = usual.iter().zip(&eager).position(|(a, b)| a != b);
     if let Some(at) = apart {
         let (before, end) = (at.saturating_sub(8), |len: usize| len.min(at + 3));

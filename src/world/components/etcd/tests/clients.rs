@@ -3,11 +3,11 @@ use crate::world::components::etcd::EtcdNotice;
 
 /// Creates a three-member cluster and kills its leader at 2 s. Returns the harness, the time of the kill and the
 /// surviving members.
-fn killed(version: Version, seed: u64) -> (Lab, Time, Vec<MasterId>) {
-    let mut lab = Setup::of(3, version).lab(seed);
-    lab.run(at_ms(2_000));
+fn cluster_with_killed_leader(version: Version, seed: u64) -> (Harness, Time, Vec<MasterId>) {
+    let mut lab = HarnessConfig::of(3, version).build(seed);
+    lab.run_until(at_ms(2_000));
     let leader = lab.leader();
-    let survivors = lab.others(leader);
+    let survivors = lab.other_members(leader);
     lab.signal(leader, Signal::Kill);
     (lab, at_ms(2_000), survivors)
 }
@@ -15,21 +15,22 @@ fn killed(version: Version, seed: u64) -> (Lab, Time, Vec<MasterId>) {
 // Measured on etcd 3.4.23: every put sent to a surviving member before it noticed the leader's loss failed after 7.0 s.
 // etcd v3_server.go: a forwarded proposal is not retried, and ReqTimeout is 7 s.
 #[test]
-fn a_write_sent_on_to_a_dead_leader_fails_after_7_s() {
-    let (mut lab, at, survivors) = killed(PRE_VOTE, 1);
+fn a_write_forwarded_to_a_dead_leader_fails_after_7_s() {
+    let (mut lab, at, survivors) = cluster_with_killed_leader(WITH_PRE_VOTE, 1);
     lab.run_for(Span::millis(100));
     lab.propose(survivors[0], 1);
     lab.run_for(Span::secs(20));
-    assert_eq!(lab.result(1), Some((at + Span::millis(7_100), Err(ApiError::Unavailable))));
-    assert!(!lab.stored_late(1), "no log ever held it");
+    assert_eq!(lab.write_result(1), Some((at + Span::millis(7_100), Err(ApiError::Unavailable))));
+    assert!(!lab.committed_after_failing(1), "no log ever held it");
 }
 
 // etcd raft/node.go: while no leader is known, proposals wait at the member that received them.
 #[test]
 fn a_write_at_a_member_that_knows_of_no_leader_waits_for_the_next_one() {
     for seed in 0..20 {
-        let (mut lab, at, survivors) = killed(PRE_VOTE, seed);
-        let ignorant = |lab: &Lab| survivors.iter().copied().find(|m| lab.etcd.members[m.0 as usize].lead.is_none());
+        let (mut lab, at, survivors) = cluster_with_killed_leader(WITH_PRE_VOTE, seed);
+        let ignorant =
+            |lab: &Harness| survivors.iter().copied().find(|m| lab.etcd.members[m.0 as usize].lead.is_none());
         while ignorant(&lab).is_none() {
             lab.run_for(Span::millis(1));
         }
@@ -37,74 +38,74 @@ fn a_write_at_a_member_that_knows_of_no_leader_waits_for_the_next_one() {
         lab.propose(member, 1);
         let sent = lab.fake.now;
         lab.run_for(Span::secs(20));
-        let (ended, result) = lab.result(1).expect("it ends");
+        let (ended, result) = lab.write_result(1).expect("it ends");
         assert_eq!(result, Ok(()), "seed {seed}");
-        assert!(ended.since(sent) < Span::secs(3) && ended > lab.elected(at)[0].0, "seed {seed}");
+        assert!(ended.since(sent) < Span::secs(3) && ended > lab.elections_since(at)[0].0, "seed {seed}");
     }
 }
 
 #[test]
-fn clients_of_the_dead_leader_are_cut_at_once_and_what_reached_a_follower_is_stored_late() {
-    let mut lab = Setup::of(3, PRE_VOTE).lab(1);
-    lab.run(at_ms(2_000));
+fn a_leader_crash_resets_its_clients_but_replicated_writes_commit_later() {
+    let mut lab = HarnessConfig::of(3, WITH_PRE_VOTE).build(1);
+    lab.run_until(at_ms(2_000));
     let leader = lab.leader();
     lab.propose(leader, 1);
     // After 1 ms, the entry has reached both followers (0.5 ms) but is not yet committed (the fsync takes 3 ms).
     lab.run_for(Span::millis(1));
     lab.propose(leader, 2);
     lab.signal(leader, Signal::Kill);
-    assert_eq!(lab.result(1), Some((lab.fake.now, Err(ApiError::Reset))));
+    assert_eq!(lab.write_result(1), Some((lab.fake.now, Err(ApiError::Reset))));
     lab.run_for(Span::secs(5));
-    assert!(lab.stored_late(1));
+    assert!(lab.committed_after_failing(1));
 }
 
 #[test]
-fn a_write_in_the_log_of_a_survivor_succeeds_for_its_waiting_client_when_the_next_leader_commits_it() {
-    let mut lab = Setup::of(3, PRE_VOTE).lab(1);
-    lab.run(at_ms(2_000));
+fn a_pending_write_in_a_survivors_log_succeeds_under_the_next_leader() {
+    let mut lab = HarnessConfig::of(3, WITH_PRE_VOTE).build(1);
+    lab.run_until(at_ms(2_000));
     let (leader, follower) = (lab.leader(), lab.follower());
     lab.propose(follower, 1);
     lab.run_for(Span::micros(1_200));
     lab.signal(leader, Signal::Kill);
     lab.run_for(Span::secs(10));
-    let (ended, result) = lab.result(1).expect("it ends");
+    let (ended, result) = lab.write_result(1).expect("it ends");
     assert_eq!(result, Ok(()));
-    assert!(ended > lab.elected(at_ms(2_000))[0].0);
+    assert!(ended > lab.elections_since(at_ms(2_000))[0].0);
 }
 
 #[test]
-fn without_a_quorum_writes_fail_after_7_s_and_may_be_stored_when_it_returns() {
-    let mut lab = Setup::of(3, PRE_VOTE).lab(6);
-    lab.run(at_ms(2_000));
+fn without_quorum_writes_fail_after_7_s_but_may_commit_once_it_returns() {
+    let mut lab = HarnessConfig::of(3, WITH_PRE_VOTE).build(6);
+    lab.run_until(at_ms(2_000));
     let leader = lab.leader();
-    let others = lab.others(leader);
+    let others = lab.other_members(leader);
     others.iter().for_each(|member| lab.signal(*member, Signal::Kill));
     lab.propose(leader, 1);
     lab.run_for(Span::secs(8));
-    assert_eq!(lab.result(1), Some((at_ms(9_000), Err(ApiError::Unavailable))));
+    assert_eq!(lab.write_result(1), Some((at_ms(9_000), Err(ApiError::Unavailable))));
     lab.start(others[0]);
     lab.run_for(Span::secs(10));
     assert!(lab.etcd.leader().is_some());
-    assert!(lab.stored_late(1), "only the old leader's log can win, and the write is in it");
+    assert!(lab.committed_after_failing(1), "only the old leader's log can win, and the write is in it");
 }
 
 #[test]
-fn a_leaving_member_refuses_clients_and_cuts_the_last_of_them_after_7_s() {
-    let mut lab = Setup::of(3, PRE_VOTE).lab(6);
-    lab.run(at_ms(2_000));
+fn a_terminating_member_refuses_new_clients_and_resets_the_rest_after_7_s() {
+    let mut lab = HarnessConfig::of(3, WITH_PRE_VOTE).build(6);
+    lab.run_until(at_ms(2_000));
     let follower = lab.follower();
     lab.signal(follower, Signal::Term);
     lab.propose(follower, 1);
-    assert_eq!(lab.result(1), Some((at_ms(2_000), Err(ApiError::Refused))));
+    assert_eq!(lab.write_result(1), Some((at_ms(2_000), Err(ApiError::Refused))));
 }
 
 #[test]
-fn stored_writes_come_in_the_order_in_which_they_were_taken() {
-    let mut setup = Setup::of(3, PRE_VOTE);
+fn writes_commit_in_the_order_in_which_they_were_accepted() {
+    let mut setup = HarnessConfig::of(3, WITH_PRE_VOTE);
     setup.network = Dist::Uniform { low: Span::micros(200), high: Span::millis(3) };
     setup.fsync = Dist::Uniform { low: Span::millis(1), high: Span::millis(9) };
-    let mut lab = setup.lab(9);
-    lab.run(at_ms(2_000));
+    let mut lab = setup.build(9);
+    lab.run_until(at_ms(2_000));
     for request in 0..300 {
         lab.propose(MasterId(request % 3), request);
         lab.run_for(Span::micros(400));

@@ -1,24 +1,24 @@
 use super::*;
 
 /// Returns the sorted times, in seconds, from killing the leader until a new one is elected, for `seeds` seeds.
-fn gaps(setup: Setup, seeds: u64) -> Vec<f64> {
+fn election_times(setup: HarnessConfig, seeds: u64) -> Vec<f64> {
     let mut gaps: Vec<f64> = (0..seeds)
         .map(|seed| {
-            let mut lab = setup.lab(seed);
+            let mut lab = setup.build(seed);
             // Kill the leader at a pseudo-random time that is unrelated to any member's tick phase.
-            lab.run(Time::from_nanos(3_000_000_000 + seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) % 1_000_000_000));
+            lab.run_until(Time::from_nanos(3_000_000_000 + seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) % 1_000_000_000));
             let killed = lab.fake.now;
             lab.signal(lab.leader(), Signal::Kill);
             lab.run_for(Span::secs(30));
-            lab.elected(killed).first().expect("two of three elect").0.since(killed).as_secs_f64()
+            lab.elections_since(killed).first().expect("two of three elect").0.since(killed).as_secs_f64()
         })
         .collect();
     gaps.sort_by(f64::total_cmp);
     gaps
 }
 
-fn assert_gaps(setup: Setup, [mean, p50, p90, p99]: [f64; 4]) {
-    let gaps = gaps(setup, 2_000);
+fn assert_election_times(setup: HarnessConfig, [mean, p50, p90, p99]: [f64; 4]) {
+    let gaps = election_times(setup, 2_000);
     let quantile = |q: f64| gaps[((gaps.len() as f64 * q) as usize).min(gaps.len() - 1)];
     let ours = [gaps.iter().sum::<f64>() / gaps.len() as f64, quantile(0.5), quantile(0.9), quantile(0.99)];
     let near = ours.iter().zip([mean, p50, p90, p99]).all(|(ours, real)| (ours / real - 1.0).abs() < 0.15);
@@ -29,38 +29,44 @@ fn assert_gaps(setup: Setup, [mean, p50, p90, p99]: [f64; 4]) {
 // resetRandomizedElectionTimeout).
 #[test]
 fn three_members_with_pre_vote_elect_in_1_24_s_on_average() {
-    assert_gaps(Setup::of(3, PRE_VOTE), [1.24, 1.20, 1.59, 1.82]);
+    assert_election_times(HarnessConfig::of(3, WITH_PRE_VOTE), [1.24, 1.20, 1.59, 1.82]);
 }
 
 #[test]
-fn a_disk_of_20_ms_costs_an_election_some_tens_of_milliseconds() {
-    assert_gaps(Setup::of(3, PRE_VOTE).delays(Span::micros(500), Span::millis(20)), [1.28, 1.23, 1.63, 1.85]);
+fn a_20_ms_fsync_adds_tens_of_milliseconds_to_an_election() {
+    assert_election_times(
+        HarnessConfig::of(3, WITH_PRE_VOTE).with_delays(Span::micros(500), Span::millis(20)),
+        [1.28, 1.23, 1.63, 1.85],
+    );
 }
 
 #[test]
-fn a_wide_network_makes_the_tail_of_elections_long() {
-    assert_gaps(Setup::of(3, PRE_VOTE).delays(Span::millis(10), Span::millis(10)), [1.32, 1.26, 1.67, 2.71]);
+fn high_network_latency_lengthens_the_tail_of_election_times() {
+    assert_election_times(
+        HarnessConfig::of(3, WITH_PRE_VOTE).with_delays(Span::millis(10), Span::millis(10)),
+        [1.32, 1.26, 1.67, 2.71],
+    );
 }
 
 #[test]
 fn without_pre_vote_one_election_in_twelve_takes_more_than_2_s() {
-    assert_gaps(Setup::of(3, NO_PRE_VOTE), [1.33, 1.22, 1.85, 2.72]);
+    assert_election_times(HarnessConfig::of(3, WITHOUT_PRE_VOTE), [1.33, 1.22, 1.85, 2.72]);
 }
 
 #[test]
 fn five_members_elect_sooner_than_three() {
-    assert_gaps(Setup::of(5, PRE_VOTE), [1.11, 1.07, 1.35, 1.60]);
+    assert_election_times(HarnessConfig::of(5, WITH_PRE_VOTE), [1.11, 1.07, 1.35, 1.60]);
 }
 
 // etcd raft.go, tickElection: a follower waits at least ten 100 ms ticks after the last heartbeat. That heartbeat may
 // be one tick old, and the follower's own tick phase can remove one more, which leaves 0.8 s.
 #[test]
-fn no_follower_stands_within_0_8_s_of_its_leaders_death() {
+fn no_follower_campaigns_within_0_8_s_of_a_leader_crash() {
     for (version, seed) in
-        [PRE_VOTE, NO_PRE_VOTE].into_iter().flat_map(|version| (0..50).map(move |seed| (version, seed)))
+        [WITH_PRE_VOTE, WITHOUT_PRE_VOTE].into_iter().flat_map(|version| (0..50).map(move |seed| (version, seed)))
     {
-        let mut lab = Setup::of(3, version).lab(seed);
-        lab.run(at_ms(5_000 + seed * 7));
+        let mut lab = HarnessConfig::of(3, version).build(seed);
+        lab.run_until(at_ms(5_000 + seed * 7));
         lab.signal(lab.leader(), Signal::Kill);
         let before = lab.events;
         lab.run_for(Span::millis(798));
@@ -70,17 +76,17 @@ fn no_follower_stands_within_0_8_s_of_its_leaders_death() {
 
 // etcd raft.go, tickHeartbeat and MsgCheckQuorum: the leader checks for a quorum once per election timeout.
 #[test]
-fn an_isolated_leader_steps_down_within_1_to_2_s_and_serves_nobody_meanwhile() {
+fn an_isolated_leader_serves_no_writes_and_steps_down_within_1_to_2_s() {
     for seed in 0..200 {
-        let mut lab = Setup::of(3, PRE_VOTE).lab(seed);
-        lab.run(at_ms(5_000 + seed * 7));
+        let mut lab = HarnessConfig::of(3, WITH_PRE_VOTE).build(seed);
+        lab.run_until(at_ms(5_000 + seed * 7));
         let (cut, leader) = (lab.fake.now, lab.leader());
-        lab.link(leader, false);
+        lab.set_network_link(leader, false);
         assert!(!lab.etcd.serves(leader));
-        let role = |lab: &Lab| lab.etcd.members[leader.0 as usize].leads();
-        lab.run(cut + Span::millis(900));
+        let role = |lab: &Harness| lab.etcd.members[leader.0 as usize].is_leader();
+        lab.run_until(cut + Span::millis(900));
         assert!(role(&lab), "seed {seed}: an answer of the last round still counts at the first look");
-        lab.run(cut + Span::millis(2_000));
+        lab.run_until(cut + Span::millis(2_000));
         assert!(!role(&lab), "seed {seed}");
     }
 }
@@ -88,58 +94,58 @@ fn an_isolated_leader_steps_down_within_1_to_2_s_and_serves_nobody_meanwhile() {
 // etcd raft.go, Step: members that recently heard from the leader ignore vote requests, but a message with an older
 // term is answered with the newer term.
 #[test]
-fn a_returning_member_disturbs_the_leader_without_pre_vote_and_not_with_it() {
-    for (version, disturbs) in [(NO_PRE_VOTE, true), (PRE_VOTE, false)] {
-        let mut lab = Setup::of(3, version).lab(1);
-        lab.run(at_ms(2_000));
+fn a_rejoining_member_disrupts_the_leader_only_without_pre_vote() {
+    for (version, disturbs) in [(WITHOUT_PRE_VOTE, true), (WITH_PRE_VOTE, false)] {
+        let mut lab = HarnessConfig::of(3, version).build(1);
+        lab.run_until(at_ms(2_000));
         let (leader, cut) = (lab.leader(), lab.follower());
-        lab.link(cut, false);
+        lab.set_network_link(cut, false);
         lab.run_for(Span::secs(10));
         let mended = lab.fake.now;
-        lab.link(cut, true);
+        lab.set_network_link(cut, true);
         lab.run_for(Span::secs(10));
-        assert_eq!(!lab.elected(mended).is_empty(), disturbs, "{version}");
+        assert_eq!(!lab.elections_since(mended).is_empty(), disturbs, "{version}");
         assert_eq!(lab.etcd.members[leader.0 as usize].hard.term > 1, disturbs, "{version}");
         assert!((0..3).all(|member| lab.etcd.serves(MasterId(member))), "{version}");
     }
 }
 
 #[test]
-fn a_short_cut_of_a_follower_leaves_the_leader_and_the_follower_catches_up() {
-    let mut lab = Setup::of(3, PRE_VOTE).lab(3);
-    lab.run(at_ms(2_000));
+fn a_briefly_partitioned_follower_catches_up_without_a_leader_change() {
+    let mut lab = HarnessConfig::of(3, WITH_PRE_VOTE).build(3);
+    lab.run_until(at_ms(2_000));
     let (leader, cut) = (lab.leader(), lab.follower());
-    lab.link(cut, false);
+    lab.set_network_link(cut, false);
     lab.propose(leader, 7);
     lab.run_for(Span::millis(400));
-    assert!(matches!(lab.result(7), Some((_, Ok(())))), "two of three commit");
-    lab.link(cut, true);
+    assert!(matches!(lab.write_result(7), Some((_, Ok(())))), "two of three commit");
+    lab.set_network_link(cut, true);
     lab.run_for(Span::millis(300));
-    let logs: Vec<_> = lab.etcd.members.iter().map(|member| member.log.last()).collect();
+    let logs: Vec<_> = lab.etcd.members.iter().map(|member| member.log.last_index()).collect();
     assert_eq!((lab.leader(), logs), (leader, vec![2, 2, 2]));
 }
 
 #[test]
-fn quiet_time_costs_no_events_and_a_write_costs_one() {
-    let mut lab = Setup::of(3, PRE_VOTE).lab(5);
-    lab.run(at_ms(3_600_000));
+fn an_idle_cluster_schedules_no_events_and_a_write_schedules_one() {
+    let mut lab = HarnessConfig::of(3, WITH_PRE_VOTE).build(5);
+    lab.run_until(at_ms(3_600_000));
     assert_eq!(lab.events, 0);
     for request in 0..1_000 {
         lab.propose(MasterId(request % 3), request);
         lab.run_for(Span::millis(u64::from(request % 7)));
     }
     lab.run_for(Span::secs(10));
-    assert!((0..1_000).all(|request| matches!(lab.result(request), Some((_, Ok(()))))));
+    assert!((0..1_000).all(|request| matches!(lab.write_result(request), Some((_, Ok(()))))));
     assert!(lab.events <= 1_000, "{} events", lab.events);
 }
 
 #[test]
-fn a_member_that_is_cut_for_hours_costs_no_events() {
-    for version in [PRE_VOTE, NO_PRE_VOTE] {
-        let mut lab = Setup::of(3, version).lab(5);
-        lab.run(at_ms(1_000));
+fn a_member_partitioned_for_hours_schedules_no_events() {
+    for version in [WITH_PRE_VOTE, WITHOUT_PRE_VOTE] {
+        let mut lab = HarnessConfig::of(3, version).build(5);
+        lab.run_until(at_ms(1_000));
         let cut = lab.follower();
-        lab.link(cut, false);
+        lab.set_network_link(cut, false);
         lab.run_for(Span::mins(180));
         assert_eq!(lab.events, 0, "{version}");
     }

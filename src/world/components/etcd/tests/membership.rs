@@ -3,21 +3,21 @@
 
 use proptest::prelude::*;
 
-use super::script::{changing_script, setup};
+use super::script::{any_config, any_membership_script};
 use super::*;
 use crate::world::messages::membership::Membership;
 
 /// The etcd version of Kubernetes 1.14, which does not support learners.
-const NO_LEARNERS: Version = Version::new(3, 3, 10);
+const VERSION_WITHOUT_LEARNERS: Version = Version::new(3, 3, 10);
 
-fn lab(members: u32, version: Version) -> Lab {
-    let mut lab = Setup::of(members, version).lab(1);
-    lab.run(at_ms(10_000));
+fn running_cluster(members: u32, version: Version) -> Harness {
+    let mut lab = HarnessConfig::of(members, version).build(1);
+    lab.run_until(at_ms(10_000));
     lab
 }
 
 /// Returns each member's status (voter, learner or not in the cluster), by member index.
-fn standings(lab: &Lab) -> Vec<Option<Membership>> {
+fn member_statuses(lab: &Harness) -> Vec<Option<Membership>> {
     (0..lab.etcd.members.len() as u32).map(|member| lab.etcd.standing(MasterId(member))).collect()
 }
 
@@ -25,22 +25,22 @@ const VOTER: Option<Membership> = Some(Membership::Voter);
 const LEARNER: Option<Membership> = Some(Membership::Learner);
 
 #[test]
-fn a_learner_takes_no_part_in_majorities_until_it_is_promoted() {
-    let mut lab = lab(3, PRE_VOTE);
-    let new = lab.place();
-    assert_eq!(lab.change(MemberChange::AddLearner(new), 1), Ok(()));
+fn a_learner_does_not_count_toward_quorum_until_it_is_promoted() {
+    let mut lab = running_cluster(3, WITH_PRE_VOTE);
+    let new = lab.add_member_slot();
+    assert_eq!(lab.change_membership(MemberChange::AddLearner(new), 1), Ok(()));
     lab.run_for(Span::millis(100));
-    assert_eq!(lab.result(1).map(|(_, result)| result), Some(Ok(())));
-    assert_eq!(standings(&lab), [VOTER, VOTER, VOTER, LEARNER]);
+    assert_eq!(lab.write_result(1).map(|(_, result)| result), Some(Ok(())));
+    assert_eq!(member_statuses(&lab), [VOTER, VOTER, VOTER, LEARNER]);
     lab.start(new);
     lab.run_for(Span::secs(1));
     assert!(!lab.etcd.serves(new), "a learner takes no requests");
-    let down = lab.others(lab.leader())[0];
+    let down = lab.other_members(lab.leader())[0];
     lab.signal(down, Signal::Kill);
     assert!(lab.etcd.serves(lab.leader()), "two of three voters");
     lab.start(down);
     lab.run_for(Span::secs(6));
-    assert_eq!(lab.change(MemberChange::Promote(new), 2), Ok(()));
+    assert_eq!(lab.change_membership(MemberChange::Promote(new), 2), Ok(()));
     lab.run_for(Span::millis(100));
     assert!(lab.etcd.serves(new));
     assert!(lab.facts.iter().any(|(_, fact)| matches!(fact, Fact::QuorumIs { up: 4, voters: 4 })));
@@ -51,64 +51,72 @@ fn a_learner_takes_no_part_in_majorities_until_it_is_promoted() {
 fn a_learner_is_promoted_whichever_member_is_asked() {
     let network = Dist::Exponential { base: Span::micros(100), mean: Span::millis(5) };
     for seed in 0..40 {
-        let mut lab = Setup { network, ..Setup::of(3, PRE_VOTE) }.lab(seed);
-        lab.run(at_ms(10_000));
-        let new = lab.place();
-        assert_eq!(lab.change(MemberChange::AddLearner(new), 1), Ok(()), "seed {seed}");
+        let mut lab = HarnessConfig { network, ..HarnessConfig::of(3, WITH_PRE_VOTE) }.build(seed);
+        lab.run_until(at_ms(10_000));
+        let new = lab.add_member_slot();
+        assert_eq!(lab.change_membership(MemberChange::AddLearner(new), 1), Ok(()), "seed {seed}");
         lab.run_for(Span::secs(1));
         lab.start(new);
         lab.run_for(Span::secs(6));
-        assert_eq!(lab.change(MemberChange::Promote(new), 2), Ok(()), "seed {seed}");
+        assert_eq!(lab.change_membership(MemberChange::Promote(new), 2), Ok(()), "seed {seed}");
     }
 }
 
 #[test]
 fn a_learner_that_lacks_more_than_a_tenth_of_the_log_is_not_promoted() {
-    let mut lab = lab(3, PRE_VOTE);
-    let new = lab.place();
-    assert_eq!(lab.change(MemberChange::AddLearner(new), 1), Ok(()));
+    let mut lab = running_cluster(3, WITH_PRE_VOTE);
+    let new = lab.add_member_slot();
+    assert_eq!(lab.change_membership(MemberChange::AddLearner(new), 1), Ok(()));
     lab.run_for(Span::secs(6));
-    assert_eq!(lab.change(MemberChange::Promote(new), 2), Err(MemberRefusal::NotInSync), "it has never started");
+    assert_eq!(
+        lab.change_membership(MemberChange::Promote(new), 2),
+        Err(MemberRefusal::NotInSync),
+        "it has never started"
+    );
     lab.start(new);
     lab.run_for(Span::secs(1));
-    lab.link(new, false);
+    lab.set_network_link(new, false);
     (10..40).for_each(|request| lab.propose(lab.leader(), request));
     lab.run_for(Span::secs(1));
-    assert_eq!(lab.change(MemberChange::Promote(new), 3), Err(MemberRefusal::NotInSync));
-    lab.link(new, true);
+    assert_eq!(lab.change_membership(MemberChange::Promote(new), 3), Err(MemberRefusal::NotInSync));
+    lab.set_network_link(new, true);
     lab.run_for(Span::secs(1));
-    assert_eq!(lab.change(MemberChange::Promote(new), 4), Ok(()));
+    assert_eq!(lab.change_membership(MemberChange::Promote(new), 4), Ok(()));
 }
 
 #[test]
-fn only_one_learner_is_let_in_and_none_before_3_4() {
-    let mut lab = lab(3, PRE_VOTE);
-    let (one, other) = (lab.place(), lab.place());
-    assert_eq!(lab.change(MemberChange::AddLearner(one), 1), Ok(()));
-    assert_eq!(lab.change(MemberChange::AddLearner(other), 2), Err(MemberRefusal::Pending));
+fn only_one_learner_is_allowed_and_none_before_etcd_3_4() {
+    let mut lab = running_cluster(3, WITH_PRE_VOTE);
+    let (one, other) = (lab.add_member_slot(), lab.add_member_slot());
+    assert_eq!(lab.change_membership(MemberChange::AddLearner(one), 1), Ok(()));
+    assert_eq!(lab.change_membership(MemberChange::AddLearner(other), 2), Err(MemberRefusal::Pending));
     lab.run_for(Span::secs(1));
-    assert_eq!(lab.change(MemberChange::AddLearner(other), 3), Err(MemberRefusal::TooManyLearners));
-    let mut old = self::lab(3, NO_LEARNERS);
-    let new = old.place();
-    assert_eq!(old.change(MemberChange::AddLearner(new), 1), Err(MemberRefusal::NoLearners));
-    assert_eq!(old.change(MemberChange::AddVoter(new), 2), Ok(()));
+    assert_eq!(lab.change_membership(MemberChange::AddLearner(other), 3), Err(MemberRefusal::TooManyLearners));
+    let mut old = self::running_cluster(3, VERSION_WITHOUT_LEARNERS);
+    let new = old.add_member_slot();
+    assert_eq!(old.change_membership(MemberChange::AddLearner(new), 1), Err(MemberRefusal::NoLearners));
+    assert_eq!(old.change_membership(MemberChange::AddVoter(new), 2), Ok(()));
 }
 
 // To replace a failed member, it must be removed before the new one is added.
 #[test]
 fn a_voter_is_not_added_while_one_of_three_is_down_and_the_dead_one_may_be_removed() {
-    let mut lab = lab(3, NO_LEARNERS);
+    let mut lab = running_cluster(3, VERSION_WITHOUT_LEARNERS);
     let dead = lab.follower();
     lab.signal(dead, Signal::Kill);
     lab.run_for(Span::secs(10));
-    let new = lab.place();
-    assert_eq!(lab.change(MemberChange::AddVoter(new), 1), Err(MemberRefusal::Unhealthy));
-    let alive = lab.others(dead).into_iter().find(|other| *other != new).expect("two are alive");
-    assert_eq!(lab.change(MemberChange::Remove(alive), 2), Err(MemberRefusal::Unhealthy), "it is half of the majority");
-    assert_eq!(lab.change(MemberChange::Remove(dead), 3), Ok(()));
+    let new = lab.add_member_slot();
+    assert_eq!(lab.change_membership(MemberChange::AddVoter(new), 1), Err(MemberRefusal::Unhealthy));
+    let alive = lab.other_members(dead).into_iter().find(|other| *other != new).expect("two are alive");
+    assert_eq!(
+        lab.change_membership(MemberChange::Remove(alive), 2),
+        Err(MemberRefusal::Unhealthy),
+        "it is half of the majority"
+    );
+    assert_eq!(lab.change_membership(MemberChange::Remove(dead), 3), Ok(()));
     lab.run_for(Span::secs(1));
     assert_eq!(lab.etcd.standing(dead), None);
-    assert_eq!(lab.change(MemberChange::AddVoter(new), 4), Ok(()));
+    assert_eq!(lab.change_membership(MemberChange::AddVoter(new), 4), Ok(()));
     lab.run_for(Span::secs(1));
     lab.start(new);
     lab.run_for(Span::secs(1));
@@ -116,29 +124,29 @@ fn a_voter_is_not_added_while_one_of_three_is_down_and_the_dead_one_may_be_remov
 }
 
 #[test]
-fn a_peer_must_have_been_connected_for_five_seconds() {
-    let mut lab = lab(3, PRE_VOTE);
+fn a_membership_change_needs_peers_connected_for_five_seconds() {
+    let mut lab = running_cluster(3, WITH_PRE_VOTE);
     let other = lab.follower();
     lab.signal(other, Signal::Kill);
     lab.start(other);
     lab.run_for(Span::millis(4_900));
-    let new = lab.place();
-    assert_eq!(lab.change(MemberChange::AddLearner(new), 1), Err(MemberRefusal::Unhealthy));
+    let new = lab.add_member_slot();
+    assert_eq!(lab.change_membership(MemberChange::AddLearner(new), 1), Err(MemberRefusal::Unhealthy));
     lab.run_for(Span::millis(200));
-    assert_eq!(lab.change(MemberChange::AddLearner(new), 2), Ok(()));
+    assert_eq!(lab.change_membership(MemberChange::AddLearner(new), 2), Ok(()));
 }
 
 // A voter counts toward the cluster size as soon as it is added, even if it never starts. The quorum is then 3 of 4,
 // with exactly 3 running.
 #[test]
-fn an_added_voter_that_never_starts_leaves_no_member_to_spare() {
-    let mut lab = lab(3, NO_LEARNERS);
-    let new = lab.place();
-    assert_eq!(lab.change(MemberChange::AddVoter(new), 1), Ok(()));
+fn an_added_voter_that_never_starts_leaves_no_failure_tolerance() {
+    let mut lab = running_cluster(3, VERSION_WITHOUT_LEARNERS);
+    let new = lab.add_member_slot();
+    assert_eq!(lab.change_membership(MemberChange::AddVoter(new), 1), Ok(()));
     lab.run_for(Span::secs(1));
     assert!(lab.etcd.serves(lab.leader()));
-    let second = lab.place();
-    assert_eq!(lab.change(MemberChange::AddVoter(second), 2), Err(MemberRefusal::Unhealthy));
+    let second = lab.add_member_slot();
+    assert_eq!(lab.change_membership(MemberChange::AddVoter(second), 2), Err(MemberRefusal::Unhealthy));
     let (leader, down) = (lab.leader(), lab.follower());
     lab.signal(down, Signal::Kill);
     assert!(!lab.etcd.serves(leader));
@@ -147,14 +155,14 @@ fn an_added_voter_that_never_starts_leaves_no_member_to_spare() {
 }
 
 #[test]
-fn a_removed_member_ends_within_a_second_and_may_not_come_back() {
-    let mut lab = lab(3, PRE_VOTE);
+fn a_removed_member_exits_within_a_second_and_cannot_restart() {
+    let mut lab = running_cluster(3, WITH_PRE_VOTE);
     let gone = lab.follower();
     let asked = lab.fake.now;
-    assert_eq!(lab.change(MemberChange::Remove(gone), 1), Ok(()));
+    assert_eq!(lab.change_membership(MemberChange::Remove(gone), 1), Ok(()));
     lab.run_for(Span::millis(100));
     assert!(!lab.etcd.serves(gone) && lab.etcd.is_running(gone));
-    lab.run(asked + Span::millis(1_100));
+    lab.run_until(asked + Span::millis(1_100));
     assert!(!lab.etcd.is_running(gone));
     lab.start(gone);
     assert!(!lab.etcd.is_running(gone), "etcd: the member has been permanently removed from the cluster");
@@ -162,9 +170,9 @@ fn a_removed_member_ends_within_a_second_and_may_not_come_back() {
 }
 
 #[test]
-fn a_leader_that_is_removed_leaves_an_election_behind_and_one_that_hands_over_first_does_not() {
+fn removing_the_leader_causes_an_election_unless_it_transfers_leadership_first() {
     let gap = |hands_over: bool| {
-        let mut lab = lab(3, PRE_VOTE);
+        let mut lab = running_cluster(3, WITH_PRE_VOTE);
         let (leader, heir) = (lab.leader(), lab.follower());
         if hands_over {
             lab.etcd.move_leader(leader, Some(heir), &mut lab.fake.ctx());
@@ -172,11 +180,11 @@ fn a_leader_that_is_removed_leaves_an_election_behind_and_one_that_hands_over_fi
             assert_eq!(lab.leader(), heir, "to whom it was told");
         }
         let asked = lab.fake.now;
-        assert_eq!(lab.change(MemberChange::Remove(leader), 1), Ok(()));
+        assert_eq!(lab.change_membership(MemberChange::Remove(leader), 1), Ok(()));
         lab.run_for(Span::secs(10));
         assert!(lab.etcd.serves(heir));
-        let lost = lab.serving(heir, asked).iter().find(|(_, serves)| !serves).map(|(at, _)| *at);
-        lost.map(|lost| lab.elected(lost).first().expect("somebody is elected").0.since(lost))
+        let lost = lab.serving_changes(heir, asked).iter().find(|(_, serves)| !serves).map(|(at, _)| *at);
+        lost.map(|lost| lab.elections_since(lost).first().expect("somebody is elected").0.since(lost))
     };
     assert!(gap(false).expect("an election") > Span::millis(500));
     assert_eq!(gap(true), None);
@@ -184,12 +192,12 @@ fn a_leader_that_is_removed_leaves_an_election_behind_and_one_that_hands_over_fi
 
 // Source: etcd server.go, monitorVersions; api/membership/cluster.go, mustDetectDowngrade.
 #[test]
-fn the_clusters_version_rises_when_the_last_member_has_it_and_nobody_older_starts_then() {
-    let mut lab = lab(3, NO_PRE_VOTE);
+fn the_cluster_version_rises_with_the_last_member_and_blocks_older_versions() {
+    let mut lab = running_cluster(3, WITHOUT_PRE_VOTE);
     for member in 0..3 {
         assert_eq!(lab.etcd.cluster_version(), Version::new(3, 4, 0));
         lab.signal(MasterId(member), Signal::Kill);
-        lab.version = PRE_VOTE;
+        lab.version = WITH_PRE_VOTE;
         lab.start(MasterId(member));
         lab.run_for(Span::secs(8));
     }
@@ -198,55 +206,57 @@ fn the_clusters_version_rises_when_the_last_member_has_it_and_nobody_older_start
     assert_eq!(lab.etcd.cluster_version(), Version::new(3, 5, 0));
     let down = lab.follower();
     lab.signal(down, Signal::Kill);
-    lab.version = NO_PRE_VOTE;
+    lab.version = WITHOUT_PRE_VOTE;
     lab.start(down);
     assert!(!lab.etcd.is_running(down), "an older member would not understand the data");
-    lab.version = PRE_VOTE;
+    lab.version = WITH_PRE_VOTE;
     lab.start(down);
     assert!(lab.etcd.is_running(down));
 }
 
 // etcd op-guide/recovery: restoring a snapshot creates a new cluster on the old members' nodes.
 #[test]
-fn a_group_whose_data_is_lost_starts_only_from_a_snapshot_and_then_takes_writes() {
-    let mut lab = lab(3, PRE_VOTE);
+fn after_data_loss_the_cluster_starts_only_from_a_snapshot_and_accepts_writes() {
+    let mut lab = running_cluster(3, WITH_PRE_VOTE);
     let gone = lab.follower();
-    assert_eq!(lab.change(MemberChange::Remove(gone), 1), Ok(()));
+    assert_eq!(lab.change_membership(MemberChange::Remove(gone), 1), Ok(()));
     lab.run_for(Span::secs(10));
     lab.etcd.lose(&mut lab.fake.ctx());
-    lab.collect();
+    lab.collect_outputs();
     (0..3).for_each(|member| lab.start(MasterId(member)));
     lab.run_for(Span::secs(10));
     assert!((0..3).all(|member| !lab.etcd.is_running(MasterId(member))));
     let restored = lab.fake.now;
     lab.etcd.restore(&mut lab.fake.ctx());
-    lab.collect();
+    lab.collect_outputs();
     (0..3).for_each(|member| lab.start(MasterId(member)));
     lab.run_for(Span::secs(10));
     assert!(!lab.etcd.is_running(gone), "what was removed stays away");
-    assert_eq!(lab.elected(restored).len(), 1);
+    assert_eq!(lab.elections_since(restored).len(), 1);
     lab.propose(lab.leader(), 2);
     lab.run_for(Span::secs(1));
-    assert_eq!(lab.result(2).map(|(_, result)| result), Some(Ok(())));
+    assert_eq!(lab.write_result(2).map(|(_, result)| result), Some(Ok(())));
 }
 
 #[test]
-fn the_last_member_stays() {
-    let mut lab = lab(1, PRE_VOTE);
-    assert_eq!(lab.change(MemberChange::Remove(MasterId(0)), 1), Err(MemberRefusal::NotEnoughStarted));
+fn the_last_member_cannot_be_removed() {
+    let mut lab = running_cluster(1, WITH_PRE_VOTE);
+    assert_eq!(lab.change_membership(MemberChange::Remove(MasterId(0)), 1), Err(MemberRefusal::NotEnoughStarted));
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: cases(300), failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: proptest_cases(300), failure_persistence: None, ..ProptestConfig::default()
+    })]
 
-    // `Lab::collect` checks all Raft safety properties after every event.
+    // `Harness::collect_outputs` checks all Raft safety properties after every event.
     #[test]
-    fn no_change_of_the_group_breaks_a_law_and_a_mended_group_serves(
-        (setup, seed) in setup(),
-        script in changing_script(60),
+    fn raft_safety_holds_under_any_membership_changes_and_the_cluster_recovers(
+        (setup, seed) in any_config(),
+        script in any_membership_script(60),
     ) {
-        let mut lab = setup.lab(seed);
-        lab.play(&script);
+        let mut lab = setup.build(seed);
+        lab.run_script(&script);
         // Start any voter whose addition was committed only after the cluster recovered.
         for member in 0..lab.etcd.members.len() as u32 {
             if lab.etcd.standing(MasterId(member)).is_some() && !lab.etcd.is_running(MasterId(member)) {
@@ -259,6 +269,6 @@ proptest! {
                 prop_assert!(lab.etcd.serves(MasterId(member)), "{member} does not serve: {:?}", lab.etcd);
             }
         }
-        lab.assert_all_ended(&script);
+        lab.assert_all_writes_completed(&script);
     }
 }

@@ -3,13 +3,13 @@
 mod agreement;
 mod clients;
 mod elections;
-mod laws;
 mod membership;
+mod safety;
 mod script;
 mod stops;
 mod transcript;
 
-use crate::base::{Span, Time, Version, cases};
+use crate::base::{Span, Time, Version, proptest_cases};
 use crate::engine::Dist;
 use crate::world::components::etcd::{Etcd, EtcdEvent, EtcdNotice};
 use crate::world::ids::{MasterId, RequestId};
@@ -22,12 +22,12 @@ use crate::world::store::ApiError;
 use crate::world::testkit::{FakeCluster, small_spec};
 
 /// The etcd version of Kubernetes 1.32, which enables pre-vote by default.
-const PRE_VOTE: Version = Version::new(3, 5, 16);
+const WITH_PRE_VOTE: Version = Version::new(3, 5, 16);
 /// The etcd version of Kubernetes 1.20, which disables pre-vote by default.
-const NO_PRE_VOTE: Version = Version::new(3, 4, 13);
+const WITHOUT_PRE_VOTE: Version = Version::new(3, 4, 13);
 
 /// Test harness: an etcd cluster in its own `FakeCluster`, with the notices and trace events that it has emitted.
-struct Lab {
+struct Harness {
     fake: FakeCluster,
     etcd: Etcd,
     version: Version,
@@ -38,9 +38,9 @@ struct Lab {
     trace: Option<Vec<(Time, EtcdEvent)>>,
 }
 
-/// The parameters from which a `Lab` test harness is built.
+/// The parameters from which a `Harness` test harness is built.
 #[derive(Clone, Copy, Debug)]
-struct Setup {
+struct HarnessConfig {
     members: u32,
     version: Version,
     network: Dist,
@@ -48,15 +48,15 @@ struct Setup {
     eager: bool,
 }
 
-impl Setup {
-    fn of(members: u32, version: Version) -> Setup {
+impl HarnessConfig {
+    fn of(members: u32, version: Version) -> HarnessConfig {
         let network = Dist::Fixed(Span::micros(500));
-        Setup { members, version, network, fsync: Dist::Fixed(Span::millis(3)), eager: false }
+        HarnessConfig { members, version, network, fsync: Dist::Fixed(Span::millis(3)), eager: false }
     }
-    fn delays(self, network: Span, fsync: Span) -> Setup {
-        Setup { network: Dist::Fixed(network), fsync: Dist::Fixed(fsync), ..self }
+    fn with_delays(self, network: Span, fsync: Span) -> HarnessConfig {
+        HarnessConfig { network: Dist::Fixed(network), fsync: Dist::Fixed(fsync), ..self }
     }
-    fn lab(self, seed: u64) -> Lab {
+    fn build(self, seed: u64) -> Harness {
         let mut spec = small_spec();
         spec.timings.network = self.network;
         let etcd = &mut spec.control_plane.etcd;
@@ -66,14 +66,14 @@ impl Setup {
         let new = if self.eager { Etcd::with_eager } else { Etcd::new };
         let etcd = new(&etcd_spec, self.members, &mut fake.ctx());
         let (notices, facts) = (Vec::new(), Vec::new());
-        let mut lab = Lab { fake, etcd, version: self.version, notices, facts, events: 0, trace: None };
-        lab.collect();
+        let mut lab = Harness { fake, etcd, version: self.version, notices, facts, events: 0, trace: None };
+        lab.collect_outputs();
         lab
     }
 }
 
-impl Lab {
-    fn collect(&mut self) {
+impl Harness {
+    fn collect_outputs(&mut self) {
         let now = self.fake.now;
         self.notices.extend(self.fake.out.notices.drain(..).map(|notice| (now, notice)));
         self.facts.extend(self.fake.out.facts.drain(..).map(|fact| (now, fact)));
@@ -81,7 +81,7 @@ impl Lab {
         assert_eq!(law, Ok(()), "at {now}: {:#?}", self.etcd);
     }
     /// Processes all events up to and including time `at`.
-    fn run(&mut self, at: Time) {
+    fn run_until(&mut self, at: Time) {
         while self.fake.out.queue.next_time().is_some_and(|next| next <= at) {
             let Some(popped) = self.fake.out.queue.pop() else { break };
             self.fake.now = popped.at;
@@ -93,7 +93,7 @@ impl Lab {
                 trace.push((popped.at, event));
             }
             self.etcd.step(event, &mut self.fake.ctx());
-            self.collect();
+            self.collect_outputs();
         }
         self.fake.now = at;
     }
@@ -110,48 +110,48 @@ impl Lab {
         }
     }
     fn run_for(&mut self, span: Span) {
-        self.run(self.fake.now + span);
+        self.run_until(self.fake.now + span);
     }
     fn signal(&mut self, member: MasterId, signal: Signal) {
         self.etcd.signal(member, signal, &mut self.fake.ctx());
-        self.collect();
+        self.collect_outputs();
     }
-    fn watched(&mut self, member: MasterId, watched: bool) {
+    fn set_watched(&mut self, member: MasterId, watched: bool) {
         self.etcd.watched(member, watched, &mut self.fake.ctx());
-        self.collect();
+        self.collect_outputs();
     }
     fn start(&mut self, member: MasterId) {
         self.etcd.start(member, self.version, &mut self.fake.ctx());
-        self.collect();
+        self.collect_outputs();
     }
-    fn link(&mut self, member: MasterId, linked: bool) {
+    fn set_network_link(&mut self, member: MasterId, linked: bool) {
         self.etcd.linked(member, linked, &mut self.fake.ctx());
-        self.collect();
+        self.collect_outputs();
     }
     fn propose(&mut self, member: MasterId, request: u32) {
         self.etcd.propose(member, RequestId(request), &mut self.fake.ctx());
-        self.collect();
+        self.collect_outputs();
     }
     /// Allocates a slot for a new etcd member.
-    fn place(&mut self) -> MasterId {
+    fn add_member_slot(&mut self) -> MasterId {
         self.etcd.add_place(&mut self.fake.ctx()).expect("there is room")
     }
-    fn change(&mut self, change: MemberChange, request: u32) -> Result<(), MemberRefusal> {
+    fn change_membership(&mut self, change: MemberChange, request: u32) -> Result<(), MemberRefusal> {
         let asked = self.etcd.reconfigure(change, RequestId(request), &mut self.fake.ctx());
-        self.collect();
+        self.collect_outputs();
         asked
     }
     fn leader(&self) -> MasterId {
         self.etcd.leader().expect("a leader").0
     }
     fn follower(&self) -> MasterId {
-        self.others(self.leader())[0]
+        self.other_members(self.leader())[0]
     }
-    fn others(&self, than: MasterId) -> Vec<MasterId> {
+    fn other_members(&self, than: MasterId) -> Vec<MasterId> {
         (0..self.etcd.members.len() as u32).map(MasterId).filter(|member| *member != than).collect()
     }
     /// Returns the completion time and outcome of a write, or `None` if it is still pending.
-    fn result(&self, request: u32) -> Option<(Time, Result<(), ApiError>)> {
+    fn write_result(&self, request: u32) -> Option<(Time, Result<(), ApiError>)> {
         let mut ends = self.notices.iter().filter_map(|(at, notice)| match notice {
             Notice::Etcd(EtcdNotice::Stored(id, result)) if *id == RequestId(request) => Some((*at, *result)),
             _ => None,
@@ -160,11 +160,11 @@ impl Lab {
         assert_eq!(ends.next(), None, "request {request} ended twice");
         end
     }
-    fn stored_late(&self, request: u32) -> bool {
+    fn committed_after_failing(&self, request: u32) -> bool {
         self.notices.iter().any(|(_, notice)| *notice == Notice::Etcd(EtcdNotice::StoredLate(RequestId(request))))
     }
     /// Returns the time, winner and term of each election won after `since`.
-    fn elected(&self, since: Time) -> Vec<(Time, MasterId, u64)> {
+    fn elections_since(&self, since: Time) -> Vec<(Time, MasterId, u64)> {
         let leads = |(at, fact): &(Time, Fact)| match *fact {
             Fact::MemberLeads { member, term } if *at > since => Some((*at, member, term)),
             _ => None,
@@ -172,7 +172,7 @@ impl Lab {
         self.facts.iter().filter_map(leads).collect()
     }
     /// Returns the times from `since` on at which the member started (`true`) or stopped (`false`) serving.
-    fn serving(&self, member: MasterId, since: Time) -> Vec<(Time, bool)> {
+    fn serving_changes(&self, member: MasterId, since: Time) -> Vec<(Time, bool)> {
         let serves = |(at, notice): &(Time, Notice)| match *notice {
             Notice::Etcd(EtcdNotice::Serves(m, serves)) if m == member && *at >= since => Some((*at, serves)),
             _ => None,

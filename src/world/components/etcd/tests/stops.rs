@@ -1,30 +1,30 @@
 use super::*;
 use crate::world::components::etcd::EtcdNotice;
 
-fn after(lab: &Lab, since: Time, n: u64) -> bool {
+fn has_elapsed_secs(lab: &Harness, since: Time, n: u64) -> bool {
     lab.fake.now.since(since) >= Span::secs(n)
 }
 
 // etcd server/embed/etcd.go, Close: shutdown first waits for clients (7 s with open watches), then transfers
 // leadership.
 #[test]
-fn sigterm_of_the_leader_has_no_election_gap_but_seven_seconds_without_service_on_that_member() {
-    for version in [PRE_VOTE, NO_PRE_VOTE] {
+fn leader_sigterm_needs_no_election_but_that_member_is_unavailable_for_7_s() {
+    for version in [WITH_PRE_VOTE, WITHOUT_PRE_VOTE] {
         for seed in 0..50 {
-            let mut lab = Setup::of(3, version).lab(seed);
-            lab.run(at_ms(1_000 + seed * 13));
+            let mut lab = HarnessConfig::of(3, version).build(seed);
+            lab.run_until(at_ms(1_000 + seed * 13));
             let (leader, asked) = (lab.leader(), lab.fake.now);
             lab.signal(leader, Signal::Term);
             assert!(!lab.etcd.serves(leader));
-            lab.run(asked + Span::millis(6_999));
+            lab.run_until(asked + Span::millis(6_999));
             assert_eq!(lab.leader(), leader, "the cluster keeps its leader meanwhile");
-            lab.run(asked + Span::secs(10));
-            let elected = lab.elected(asked);
+            lab.run_until(asked + Span::secs(10));
+            let elected = lab.elections_since(asked);
             assert_eq!(elected.len(), 1, "seed {seed}");
             assert!(elected[0].0 < asked + Span::millis(7_050), "seed {seed}: {elected:?}");
-            for other in lab.others(leader) {
-                let [(lost, false), (regained, true)] = lab.serving(other, asked)[..] else {
-                    panic!("{other:?} is without service once: {:?}", lab.serving(other, asked))
+            for other in lab.other_members(leader) {
+                let [(lost, false), (regained, true)] = lab.serving_changes(other, asked)[..] else {
+                    panic!("{other:?} is without service once: {:?}", lab.serving_changes(other, asked))
                 };
                 assert!(regained.since(lost) < Span::millis(60), "seed {seed}: {}", regained.since(lost));
             }
@@ -37,31 +37,31 @@ fn sigterm_of_the_leader_has_no_election_gap_but_seven_seconds_without_service_o
 
 // etcd server/embed/etcd.go, stopServers: GracefulStop returns when no request and no stream is open.
 #[test]
-fn a_leaving_leader_that_nobody_watches_hands_over_as_soon_as_its_last_request_has_ended() {
+fn a_terminating_leader_without_watches_transfers_after_its_last_request() {
     for seed in 0..50 {
-        let mut lab = Setup::of(3, NO_PRE_VOTE).lab(seed);
-        lab.run(at_ms(1_000 + seed * 13));
+        let mut lab = HarnessConfig::of(3, WITHOUT_PRE_VOTE).build(seed);
+        lab.run_until(at_ms(1_000 + seed * 13));
         let (leader, asked) = (lab.leader(), lab.fake.now);
-        lab.watched(leader, false);
+        lab.set_watched(leader, false);
         lab.propose(leader, 1);
         lab.signal(leader, Signal::Term);
         assert_eq!(lab.leader(), leader, "seed {seed}: a write is under way");
-        lab.run(asked + Span::millis(60));
-        assert!(matches!(lab.result(1), Some((_, Ok(())))), "seed {seed}");
+        lab.run_until(asked + Span::millis(60));
+        assert!(matches!(lab.write_result(1), Some((_, Ok(())))), "seed {seed}");
         assert_ne!(lab.leader(), leader, "seed {seed}");
-        assert!(lab.others(leader).into_iter().all(|other| lab.etcd.serves(other)), "seed {seed}");
+        assert!(lab.other_members(leader).into_iter().all(|other| lab.etcd.serves(other)), "seed {seed}");
     }
 }
 
 #[test]
-fn a_leaving_member_ends_when_the_api_server_that_watches_it_has_gone() {
-    let mut lab = Setup::of(3, PRE_VOTE).lab(4);
-    lab.run(at_ms(1_000));
+fn a_terminating_member_exits_once_its_api_server_stops_watching() {
+    let mut lab = HarnessConfig::of(3, WITH_PRE_VOTE).build(4);
+    lab.run_until(at_ms(1_000));
     let leader = lab.leader();
     lab.signal(leader, Signal::Term);
     lab.run_for(Span::secs(2));
     assert_eq!(lab.leader(), leader);
-    lab.watched(leader, false);
+    lab.set_watched(leader, false);
     lab.run_for(Span::millis(60));
     assert_ne!(lab.leader(), leader);
     lab.run_for(Span::secs(1));
@@ -73,12 +73,12 @@ fn a_leaving_member_ends_when_the_api_server_that_watches_it_has_gone() {
 }
 
 #[test]
-fn two_of_three_lose_the_quorum_and_its_return_restores_service() {
-    let mut lab = Setup::of(3, PRE_VOTE).lab(11);
-    lab.run(at_ms(1_000));
+fn stopping_two_of_three_members_loses_quorum_until_it_is_restored() {
+    let mut lab = HarnessConfig::of(3, WITH_PRE_VOTE).build(11);
+    lab.run_until(at_ms(1_000));
     let all: Vec<MasterId> = (0..3).map(MasterId).collect();
     let leader = lab.leader();
-    let [one, two] = lab.others(leader)[..] else { panic!("three members") };
+    let [one, two] = lab.other_members(leader)[..] else { panic!("three members") };
     lab.signal(one, Signal::Kill);
     assert!(lab.etcd.serves(leader) && lab.etcd.serves(two));
     lab.signal(two, Signal::Kill);
@@ -88,7 +88,7 @@ fn two_of_three_lose_the_quorum_and_its_return_restores_service() {
     assert_eq!(lab.etcd.leader(), None);
     lab.start(two);
     let back = lab.fake.now;
-    while !lab.etcd.serves(two) && !after(&lab, back, 20) {
+    while !lab.etcd.serves(two) && !has_elapsed_secs(&lab, back, 20) {
         lab.run_for(Span::millis(10));
     }
     assert!(lab.fake.now.since(back) < Span::secs(4), "{}", lab.fake.now.since(back));
@@ -99,9 +99,9 @@ fn two_of_three_lose_the_quorum_and_its_return_restores_service() {
 }
 
 #[test]
-fn of_two_members_one_stop_breaks_the_quorum() {
-    let mut lab = Setup::of(2, PRE_VOTE).lab(2);
-    lab.run(at_ms(1_000));
+fn stopping_one_of_two_members_loses_quorum() {
+    let mut lab = HarnessConfig::of(2, WITH_PRE_VOTE).build(2);
+    lab.run_until(at_ms(1_000));
     let (leader, follower) = (lab.leader(), lab.follower());
     assert!(lab.etcd.serves(leader) && lab.etcd.serves(follower));
     lab.signal(follower, Signal::Kill);
@@ -115,31 +115,31 @@ fn of_two_members_one_stop_breaks_the_quorum() {
 
 // etcd server.go, adjustTicks: a single-member cluster fast-forwards its election timer by all ticks but one.
 #[test]
-fn a_single_member_is_away_while_its_process_is_and_leads_within_1_1_s_of_its_start() {
+fn a_single_member_cluster_has_a_leader_within_1_1_s_of_restarting() {
     for seed in 0..50 {
-        let mut lab = Setup::of(1, PRE_VOTE).lab(seed);
-        lab.run(at_ms(1_000 + seed));
+        let mut lab = HarnessConfig::of(1, WITH_PRE_VOTE).build(seed);
+        lab.run_until(at_ms(1_000 + seed));
         let only = MasterId(0);
         lab.propose(only, 1);
         lab.run_for(Span::millis(5));
-        assert!(matches!(lab.result(1), Some((_, Ok(())))));
+        assert!(matches!(lab.write_result(1), Some((_, Ok(())))));
         lab.signal(only, Signal::Kill);
         assert!(!lab.etcd.serves(only));
         lab.run_for(Span::secs(5));
         lab.propose(only, 2);
-        assert_eq!(lab.result(2).map(|end| end.1), Some(Err(ApiError::Refused)));
+        assert_eq!(lab.write_result(2).map(|end| end.1), Some(Err(ApiError::Refused)));
         let started = lab.fake.now;
         lab.start(only);
         lab.run_for(Span::millis(1_120));
-        assert!(lab.etcd.serves(only), "seed {seed}: {:?}", lab.elected(started));
+        assert!(lab.etcd.serves(only), "seed {seed}: {:?}", lab.elections_since(started));
     }
 }
 
 #[test]
 fn a_restarted_member_catches_up_and_one_that_is_far_behind_needs_a_snapshot() {
     for (writes, within) in [(100, Span::millis(150)), (5_100, Span::millis(2_500))] {
-        let mut lab = Setup::of(3, PRE_VOTE).lab(4);
-        lab.run(at_ms(1_000));
+        let mut lab = HarnessConfig::of(3, WITH_PRE_VOTE).build(4);
+        lab.run_until(at_ms(1_000));
         let (leader, follower) = (lab.leader(), lab.follower());
         lab.signal(follower, Signal::Kill);
         for request in 0..writes {
@@ -147,8 +147,8 @@ fn a_restarted_member_catches_up_and_one_that_is_far_behind_needs_a_snapshot() {
         }
         lab.run_for(Span::secs(5));
         lab.start(follower);
-        let behind = |lab: &Lab| {
-            let last = |member: MasterId| lab.etcd.members[member.0 as usize].log.durable(lab.fake.now);
+        let behind = |lab: &Harness| {
+            let last = |member: MasterId| lab.etcd.members[member.0 as usize].log.durable_index(lab.fake.now);
             last(leader) - last(follower)
         };
         assert_eq!(behind(&lab), u64::from(writes));
@@ -160,8 +160,8 @@ fn a_restarted_member_catches_up_and_one_that_is_far_behind_needs_a_snapshot() {
 #[test]
 fn a_restart_of_all_members_keeps_every_stored_write() {
     for seed in 0..20 {
-        let mut lab = Setup::of(3, NO_PRE_VOTE).lab(seed);
-        lab.run(at_ms(1_000));
+        let mut lab = HarnessConfig::of(3, WITHOUT_PRE_VOTE).build(seed);
+        lab.run_until(at_ms(1_000));
         (0..20).for_each(|request| lab.propose(MasterId(request % 3), request));
         lab.run_for(Span::millis(3 + seed % 5));
         (0..3).for_each(|member| lab.signal(MasterId(member), Signal::Kill));
@@ -170,7 +170,7 @@ fn a_restart_of_all_members_keeps_every_stored_write() {
         lab.run_for(Span::secs(10));
         assert!(lab.etcd.leader().is_some());
         for request in 0..20 {
-            let (_, end) = lab.result(request).expect("every request ends");
+            let (_, end) = lab.write_result(request).expect("every request ends");
             assert!(end.is_ok() || end == Err(ApiError::Reset), "seed {seed}");
         }
     }

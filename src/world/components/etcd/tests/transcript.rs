@@ -1,7 +1,7 @@
 use super::*;
 
 /// Formats an etcd event as one transcript line, with its time relative to `since`.
-fn line(since: Time, at: Time, event: &EtcdEvent) -> String {
+fn format_event(since: Time, at: Time, event: &EtcdEvent) -> String {
     let text = match *event {
         EtcdEvent::Campaign { member, .. } => format!("{member} has waited long enough"),
         EtcdEvent::Voted { member, term } => format!("{member} has its vote for itself in term {term} on disk"),
@@ -20,15 +20,15 @@ fn line(since: Time, at: Time, event: &EtcdEvent) -> String {
     format!("{:>8}.{:03} ms  {text}", micros / 1_000, micros % 1_000)
 }
 
-fn transcript(version: Version, seed: u64) -> String {
-    let mut lab = Setup::of(3, version).lab(seed);
-    lab.run(at_ms(5_000));
+fn election_transcript(version: Version, seed: u64) -> String {
+    let mut lab = HarnessConfig::of(3, version).build(seed);
+    lab.run_until(at_ms(5_000));
     let (killed, leader) = (lab.fake.now, lab.leader());
     lab.trace = Some(Vec::new());
     lab.signal(leader, Signal::Kill);
     lab.run_for(Span::secs(5));
     let trace = lab.trace.take().expect("set above");
-    let lines = trace.iter().map(|(at, event)| line(killed, *at, event));
+    let lines = trace.iter().map(|(at, event)| format_event(killed, *at, event));
     let head = format!("{} is killed while leading term 1", leader.0);
     [head].into_iter().chain(lines).collect::<Vec<_>>().join("\n")
 }
@@ -36,20 +36,20 @@ fn transcript(version: Version, seed: u64) -> String {
 // The expected message order follows etcd raft.go: campaign, Step, becomeLeader, maybeCommit.
 #[test]
 fn an_election_with_pre_vote_reads_like_this() {
-    insta::assert_snapshot!(transcript(PRE_VOTE, 0));
+    insta::assert_snapshot!(election_transcript(WITH_PRE_VOTE, 0));
 }
 
 // Follows the etcd documentation, learning/design-learner: add a learner, let it catch up, promote it, transfer
 // leadership, and remove the old member.
 #[test]
 fn a_replacement_through_a_learner_reads_like_this() {
-    let mut lab = Setup::of(3, PRE_VOTE).lab(0);
-    lab.run(at_ms(10_000));
+    let mut lab = HarnessConfig::of(3, WITH_PRE_VOTE).build(0);
+    lab.run_until(at_ms(10_000));
     let (began, old) = (lab.fake.now, lab.leader());
     let heard = lab.facts.len();
-    let new = lab.place();
-    let changed = |lab: &mut Lab, change: MemberChange, request: u32| {
-        assert_eq!(lab.change(change, request), Ok(()), "{change:?}");
+    let new = lab.add_member_slot();
+    let changed = |lab: &mut Harness, change: MemberChange, request: u32| {
+        assert_eq!(lab.change_membership(change, request), Ok(()), "{change:?}");
         lab.run_for(Span::secs(6));
     };
     changed(&mut lab, MemberChange::AddLearner(new), 1);
@@ -68,5 +68,5 @@ fn a_replacement_through_a_learner_reads_like_this() {
 
 #[test]
 fn an_election_without_pre_vote_reads_like_this() {
-    insta::assert_snapshot!(transcript(NO_PRE_VOTE, 0));
+    insta::assert_snapshot!(election_transcript(WITHOUT_PRE_VOTE, 0));
 }

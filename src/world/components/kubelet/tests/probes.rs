@@ -1,43 +1,43 @@
 //! Tests of probes and container readiness.
 
-use super::super::bench::{Bench, NODE, probe};
-use super::{V1_20, V1_32, count};
+use super::super::harness::{Harness, NODE, probe_spec};
+use super::{V1_20, V1_32, count_notices};
 use crate::base::Span;
 use crate::world::components::kubelet::KubeletNotice;
 use crate::world::messages::fact::Fact;
 use crate::world::store::{Change, NodeReady, Phase};
 use crate::world::tables::serving::Serving;
-use crate::world::testkit::ms;
+use crate::world::testkit::fixed_ms;
 
 /// Startup takes 10 ms for the pod worker, 500 ms for the sandbox and 200 ms for the container. The next PLEG relist
 /// (every 1 s, `pkg/kubelet/kubelet.go`) then detects the running container.
 #[test]
 fn a_pod_without_a_probe_is_ready_at_the_first_relist_after_its_start() {
-    let mut bench = Bench::new(V1_20, |app| app.readiness = None);
-    let pod = bench.bind();
+    let mut bench = Harness::new(V1_20, |app| app.readiness = None);
+    let pod = bench.bind_new_pod();
     bench.run_for(Span::secs(30));
     let started = bench.time_of(Fact::PodStarted { pod }, 0.0);
     assert!((started - 0.71).abs() < 1e-9, "{started}");
-    let readiness = bench.readiness(pod);
+    let readiness = bench.readiness_changes(pod);
     let [(ready, true)] = readiness[..] else { panic!("{readiness:?}") };
     assert!(ready >= started && ready - started < 1.0, "{started} {ready}");
-    assert_eq!(bench.object(pod).phase, Phase::Running);
+    assert_eq!(bench.pod_object(pod).phase, Phase::Running);
 }
 
 /// In 1.20 the probe timer starts a random fraction of its period after the pod is added. From 1.22 there is no such
 /// jitter (kubernetes PR 97126), and the first pod sync that sees the container probes it immediately.
 #[test]
-fn a_new_kubelet_probes_at_once_and_an_old_one_at_its_own_tick() {
+fn newer_kubelets_probe_immediately_and_older_ones_wait_for_the_probe_timer() {
     let long = |app: &mut crate::world::spec::AppSpec| {
-        app.readiness = probe(100, 1, 3);
-        app.start_up = ms(0);
+        app.readiness = probe_spec(100, 1, 3);
+        app.start_up = fixed_ms(0);
     };
     let ready_after = |version| {
-        let mut bench = Bench::new(version, long);
+        let mut bench = Harness::new(version, long);
         bench.run_for(Span::secs(500));
-        let pod = bench.bind();
+        let pod = bench.bind_new_pod();
         bench.run_for(Span::secs(200));
-        bench.readiness(pod)[0].0 - bench.time_of(Fact::PodStarted { pod }, 0.0)
+        bench.readiness_changes(pod)[0].0 - bench.time_of(Fact::PodStarted { pod }, 0.0)
     };
     assert!(ready_after(V1_32) < 1.0);
     let old = ready_after(V1_20);
@@ -47,46 +47,46 @@ fn a_new_kubelet_probes_at_once_and_an_old_one_at_its_own_tick() {
 /// Per core/v1, a container is not ready after `failureThreshold` consecutive failures, and ready after
 /// `successThreshold` consecutive successes.
 #[test]
-fn readiness_turns_at_the_tick_that_completes_the_threshold() {
-    let mut bench = Bench::new(V1_20, |app| app.readiness = probe(5, 2, 3));
-    let pod = bench.ready_pod();
-    let (first_ready, _) = bench.readiness(pod)[0];
-    let fell = bench.now();
-    bench.serve(pod, Serving::Refusing);
+fn readiness_changes_at_the_attempt_that_reaches_the_threshold() {
+    let mut bench = Harness::new(V1_20, |app| app.readiness = probe_spec(5, 2, 3));
+    let pod = bench.start_ready_pod();
+    let (first_ready, _) = bench.readiness_changes(pod)[0];
+    let fell = bench.now_secs();
+    bench.set_serving(pod, Serving::Refusing);
     bench.run_for(Span::secs(40));
-    let (unready, _) = bench.readiness(pod)[1];
+    let (unready, _) = bench.readiness_changes(pod)[1];
     assert!(unready - fell > 10.0 && unready - fell <= 15.0, "third failed tick: {}", unready - fell);
     let ticks = (unready - first_ready) / 5.0;
     assert!((ticks - ticks.round()).abs() < 1e-6, "both at ticks of one clock: {ticks}");
-    let rose = bench.now();
-    bench.serve(pod, Serving::Open);
+    let rose = bench.now_secs();
+    bench.set_serving(pod, Serving::Open);
     bench.run_for(Span::secs(40));
-    let (ready, _) = bench.readiness(pod)[2];
+    let (ready, _) = bench.readiness_changes(pod)[2];
     assert!(ready - rose > 5.0 && ready - rose <= 10.0, "second good tick: {}", ready - rose);
 }
 
 #[test]
-fn a_short_dip_between_thresholds_changes_nothing() {
-    let mut bench = Bench::new(V1_20, |app| app.readiness = probe(5, 1, 3));
-    let pod = bench.ready_pod();
-    bench.serve(pod, Serving::Refusing);
+fn failures_below_the_threshold_do_not_change_readiness() {
+    let mut bench = Harness::new(V1_20, |app| app.readiness = probe_spec(5, 1, 3));
+    let pod = bench.start_ready_pod();
+    bench.set_serving(pod, Serving::Refusing);
     bench.run_for(Span::millis(9_900));
-    bench.serve(pod, Serving::Open);
+    bench.set_serving(pod, Serving::Open);
     bench.run_for(Span::secs(100));
-    assert_eq!(bench.readiness(pod).len(), 1);
+    assert_eq!(bench.readiness_changes(pod).len(), 1);
     assert!(bench.fake.out.queue.is_empty());
 }
 
 /// A probe that gets no response fails only after `timeoutSeconds` (`pkg/kubelet/prober/prober.go`).
 #[test]
-fn a_probe_into_silence_fails_a_timeout_later_than_one_refused() {
+fn an_unanswered_probe_fails_one_timeout_later_than_a_refused_one() {
     let unready_after = |serving| {
-        let mut bench = Bench::new(V1_20, |app| app.readiness = probe(5, 1, 1));
-        let pod = bench.ready_pod();
-        let fell = bench.now();
-        bench.serve(pod, serving);
+        let mut bench = Harness::new(V1_20, |app| app.readiness = probe_spec(5, 1, 1));
+        let pod = bench.start_ready_pod();
+        let fell = bench.now_secs();
+        bench.set_serving(pod, serving);
         bench.run_for(Span::secs(20));
-        bench.readiness(pod)[1].0 - fell
+        bench.readiness_changes(pod)[1].0 - fell
     };
     let difference = unready_after(Serving::Silent) - unready_after(Serving::Refusing);
     assert!((difference - 1.0).abs() < 1e-6, "{difference}");
@@ -95,43 +95,43 @@ fn a_probe_into_silence_fails_a_timeout_later_than_one_refused() {
 /// `doProbe` skips probe attempts until `initialDelaySeconds` (core/v1) has passed.
 #[test]
 fn no_probe_counts_before_the_initial_delay() {
-    let mut bench = Bench::new(V1_32, |app| {
-        app.readiness = probe(1, 1, 1);
+    let mut bench = Harness::new(V1_32, |app| {
+        app.readiness = probe_spec(1, 1, 1);
         if let Some(probe) = &mut app.readiness {
             probe.initial_delay = Span::secs(20);
         }
     });
-    let pod = bench.bind();
+    let pod = bench.bind_new_pod();
     bench.run_for(Span::secs(60));
-    let waited = bench.readiness(pod)[0].0 - bench.time_of(Fact::PodStarted { pod }, 0.0);
+    let waited = bench.readiness_changes(pod)[0].0 - bench.time_of(Fact::PodStarted { pod }, 0.0);
     assert!((20.0..21.0).contains(&waited), "{waited}");
 }
 
 /// KEP-950: readiness and liveness probes wait for the startup probe.
 #[test]
 fn the_startup_probe_gates_the_others() {
-    let mut bench = Bench::new(V1_20, |app| {
-        app.start_up = ms(50_000);
-        app.startup = probe(10, 1, 30);
-        app.liveness = probe(1, 1, 1);
-        app.readiness = probe(1, 1, 1);
+    let mut bench = Harness::new(V1_20, |app| {
+        app.start_up = fixed_ms(50_000);
+        app.startup = probe_spec(10, 1, 30);
+        app.liveness = probe_spec(1, 1, 1);
+        app.readiness = probe_spec(1, 1, 1);
     });
-    let pod = bench.bind();
+    let pod = bench.bind_new_pod();
     bench.run_for(Span::secs(100));
     let started = bench.time_of(Fact::PodStarted { pod }, 0.0);
-    let ready = bench.readiness(pod)[0].0 - started;
+    let ready = bench.readiness_changes(pod)[0].0 - started;
     assert!((50.0..62.0).contains(&ready), "{ready}");
-    assert_eq!(count(&bench, |notice| matches!(notice, KubeletNotice::Sigterm(_))), 0);
+    assert_eq!(count_notices(&bench, |notice| matches!(notice, KubeletNotice::Sigterm(_))), 0);
 }
 
 #[test]
 fn a_startup_probe_that_never_passes_restarts_the_container() {
-    let mut bench = Bench::new(V1_20, |app| {
-        app.start_up = ms(10_000_000);
-        app.startup = probe(10, 1, 3);
+    let mut bench = Harness::new(V1_20, |app| {
+        app.start_up = fixed_ms(10_000_000);
+        app.startup = probe_spec(10, 1, 3);
         app.pre_stop = Span::ZERO;
     });
-    let pod = bench.bind();
+    let pod = bench.bind_new_pod();
     bench.run_for(Span::secs(45));
     assert!(bench.time_of(Fact::PodRestarted { pod }, 0.0) > 20.0);
 }
@@ -140,18 +140,18 @@ fn a_startup_probe_that_never_passes_restarts_the_container() {
 /// hook: 0.6 s on average and at most 1.2 s from deletion to not Ready. The PLEG relist usually detects the exit first,
 /// because a probe fails fast only between the exit and the sandbox removal, and otherwise waits for its timeout.
 #[test]
-fn an_abrupt_exit_is_unready_after_six_tenths_of_a_second_on_average() {
+fn a_pod_that_exits_abruptly_is_not_ready_after_0_6_s_on_average() {
     let unready = |idle| {
-        let mut bench = Bench::new(V1_20, |app| {
+        let mut bench = Harness::new(V1_20, |app| {
             app.pre_stop = Span::ZERO;
-            app.readiness = probe(1, 1, 1);
+            app.readiness = probe_spec(1, 1, 1);
         });
-        let pod = bench.ready_pod();
+        let pod = bench.start_ready_pod();
         bench.run_for(Span::millis(idle));
-        let deleted = bench.now();
-        bench.delete(pod);
+        let deleted = bench.now_secs();
+        bench.delete_pod(pod);
         bench.run_for(Span::secs(40));
-        bench.readiness(pod)[1].0 - deleted
+        bench.readiness_changes(pod)[1].0 - deleted
     };
     let all: Vec<f64> = (0..100).map(|n| unready(n * 137)).collect();
     let mean = all.iter().sum::<f64>() / 100.0;
@@ -160,17 +160,17 @@ fn an_abrupt_exit_is_unready_after_six_tenths_of_a_second_on_average() {
 }
 
 #[test]
-fn pods_of_the_beginning_need_no_event_and_are_probed_from_then_on() {
-    let mut bench = Bench::without_kubelet(V1_32, |app| app.readiness = probe(5, 1, 3));
-    bench.api(Change::RegisterNode { node: NODE, version: V1_32 });
-    bench.api(Change::NodeStatus { node: NODE, ready: NodeReady::True });
-    let pod = bench.bind();
-    bench.api(Change::PodStatus { pod, phase: Phase::Running, ready: true });
-    bench.call(|kubelets, ctx| kubelets.begin(NODE, &[pod], ctx));
-    bench.serve(pod, Serving::Open);
+fn initial_pods_schedule_no_events_but_are_still_probed() {
+    let mut bench = Harness::without_kubelet(V1_32, |app| app.readiness = probe_spec(5, 1, 3));
+    bench.apply_write(Change::RegisterNode { node: NODE, version: V1_32 });
+    bench.apply_write(Change::NodeStatus { node: NODE, ready: NodeReady::True });
+    let pod = bench.bind_new_pod();
+    bench.apply_write(Change::PodStatus { pod, phase: Phase::Running, ready: true });
+    bench.with_kubelets(|kubelets, ctx| kubelets.begin(NODE, &[pod], ctx));
+    bench.set_serving(pod, Serving::Open);
     assert!(bench.fake.out.queue.is_empty() && bench.fake.pulses.is_beating(NODE));
     bench.run_for(Span::secs(100));
-    bench.serve(pod, Serving::Refusing);
+    bench.set_serving(pod, Serving::Refusing);
     bench.run_for(Span::secs(15));
-    assert!(!bench.object(pod).ready);
+    assert!(!bench.pod_object(pod).ready);
 }

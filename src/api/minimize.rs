@@ -1,0 +1,84 @@
+//! Minimizes a failing test case by removing the scenario keys that the failure does not need.
+
+use super::cases::Case;
+use crate::config::{Table, Value, ValueKind};
+use crate::scenario;
+
+/// Removes keys and array elements, trying whole tables before their contents, until any further removal would make the
+/// case invalid or passing.
+///
+/// An imported scenario is returned unchanged. Its keys describe the user's workloads, and without them the property
+/// would fail for a different reason, such as a missing PodDisruptionBudget.
+pub(super) fn minimize_case(mut case: Case, fails: impl Fn(&Case) -> bool) -> Case {
+    if is_imported(&case.scenario.table) {
+        return case;
+    }
+    let (mut place, mut changed) = (0, false);
+    loop {
+        let mut table = case.scenario.table.clone();
+        if !remove_nth_entry(&mut table, &mut place.clone()) {
+            if !changed {
+                return case;
+            }
+            (place, changed) = (0, false);
+            continue;
+        }
+        match rebuild_case(&case, table).filter(&fails) {
+            Some(smaller) => (case, changed) = (smaller, true),
+            None => place += 1,
+        }
+    }
+}
+
+/// Whether any workload names the Kubernetes object that it came from.
+fn is_imported(table: &Table) -> bool {
+    let Some(Value { kind: ValueKind::Table(apps), .. }) = table.get("app") else { return false };
+    apps.entries.iter().any(|(_, app)| matches!(&app.kind, ValueKind::Table(app) if app.get("object").is_some()))
+}
+
+/// Rebuilds the case from a modified table. Returns `None` if that is not a valid scenario.
+fn rebuild_case(case: &Case, table: Table) -> Option<Case> {
+    let scenario = scenario::from_table(&case.scenario.name, table, &case.scenario.own).ok()?;
+    Some(Case { scenario, seed: case.seed })
+}
+
+/// Removes the entry at index `place`, counting nested entries depth-first. If the table has too few, subtracts their
+/// number from `place` and returns `false`.
+fn remove_nth_entry(table: &mut Table, place: &mut usize) -> bool {
+    for index in 0..table.entries.len() {
+        if *place == 0 {
+            table.entries.remove(index);
+            return true;
+        }
+        *place -= 1;
+        if remove_nth_nested_entry(&mut table.entries[index].1, place) {
+            return true;
+        }
+    }
+    false
+}
+
+fn remove_nth_nested_entry(value: &mut Value, place: &mut usize) -> bool {
+    match &mut value.kind {
+        ValueKind::Table(table) => remove_nth_entry(table, place),
+        ValueKind::Array(items) => {
+            for index in 0..items.len() {
+                if *place == 0 {
+                    items.remove(index);
+                    return true;
+                }
+                *place -= 1;
+                if remove_nth_nested_entry(&mut items[index], place) {
+                    return true;
+                }
+            }
+            false
+        }
+        ValueKind::String(_)
+        | ValueKind::Integer(_)
+        | ValueKind::Float(_)
+        | ValueKind::Bool(_)
+        | ValueKind::Datetime(_)
+        | ValueKind::Invalid => false,
+    }
+}

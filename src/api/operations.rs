@@ -1,0 +1,140 @@
+//! The main operations on a scenario: `run`, `advise`, `prove` and `compare`.
+
+use std::sync::atomic::AtomicBool;
+
+use crate::prove::{self, Failed, NoJournal, Work};
+use crate::sim::Watch;
+use crate::{
+    Advice, AdviseOptions, Comparison, Invariant, Outcome, Proof, ProveOptions, RunError, Scenario, SearchError,
+    Variant,
+};
+
+/// The reason that a proof, a comparison, a verification or a search for advice produced no result.
+#[derive(Clone, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Unanswered {
+    /// The arguments are invalid: for example too many faults, zero seeds or a confidence of 1.
+    #[error("{0}")]
+    Mistaken(String),
+    /// A simulation run could not be completed.
+    #[error(transparent)]
+    Failed(#[from] Failed),
+}
+
+impl Scenario {
+    /// Adds a custom invariant, which is checked regardless of the scenario's objective. See [`Invariant`] for an example.
+    ///
+    /// The invariant exists only in the calling program. Scenario files written for a counterexample or a proof
+    /// certificate do not include it.
+    pub fn with_law(mut self, law: Invariant) -> Scenario {
+        self.own = self.own.law(law);
+        self
+    }
+
+    /// Runs one seed, and applies the gaps and assumptions of an imported scenario to the verdict.
+    ///
+    /// ```
+    /// use rollproof::Scenario;
+    ///
+    /// let plan = Scenario::builder("run").version("1.14.10", "1.15.7").strategy("kops-1.15").build()?;
+    /// let (one, other) = (plan.run(7)?, plan.run(7)?);
+    /// assert_eq!(one.digest, other.digest, "the same seed is the same run");
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    ///
+    /// # Errors
+    /// Fails if the cluster never became healthy, or because of a simulator bug.
+    pub fn run(&self, seed: u64) -> Result<Outcome, RunError> {
+        prove::review::run(self, seed, Watch::default()).map(|finished| finished.outcome)
+    }
+
+    /// Searches for the fewest changes with which the scenario holds, and tests them, using all CPU cores.
+    ///
+    /// ```
+    /// use rollproof::{AdviseOptions, Scenario};
+    ///
+    /// let mut options = AdviseOptions::default();
+    /// options.seeds = 5;
+    /// let advice = Scenario::from_file("scenarios/no-prestop.toml")?.advise(&options)?;
+    /// Scenario::from_toml(&advice.document)?.run(1)?.ensure_holds()?;
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    ///
+    /// # Errors
+    /// Fails if `options.keep` names a key that the scenario does not have, or if a run could not be completed.
+    pub fn advise(&self, options: &AdviseOptions) -> Result<Advice, SearchError> {
+        with_default_work(|work| self.advise_using(options, work))
+    }
+
+    /// [`Scenario::advise`] with the caller's threads, progress display and time budget.
+    pub(crate) fn advise_using(&self, options: &AdviseOptions, work: &mut Work<'_>) -> Result<Advice, SearchError> {
+        let unknown = options.unknown(self);
+        if !unknown.is_empty() {
+            return Err(Unanswered::Mistaken(unknown.join("\n")));
+        }
+        let mut advice = prove::advise::advise(self, options, work)?;
+        advice.places = self.locations.as_deref().cloned().unwrap_or_default();
+        Ok(advice)
+    }
+
+    /// Searches seeds and faults for an invariant violation, using all CPU cores.
+    ///
+    /// ```
+    /// use rollproof::{ProveOptions, Scenario, Verdict, fault_kinds};
+    ///
+    /// let plan = Scenario::builder("prove").version("1.14.10", "1.15.7").strategy("kops-1.15").build()?;
+    /// let proof = plan.prove(&ProveOptions {
+    ///     kinds: fault_kinds(&["etcd-member-stop".to_owned()])?,
+    ///     laws: Some(vec!["etcd-quorum"]),
+    ///     bound: 0.5,
+    ///     ..Default::default()
+    /// })?;
+    /// assert_eq!(proof.verdict, Verdict::Refuted, "a second member stops while one of three is being replaced");
+    /// let found = proof.counterexample.ok_or("a refuted plan has one")?;
+    /// assert_eq!((found.law.as_str(), found.faults), ("etcd-quorum", 1));
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    ///
+    /// # Errors
+    /// Fails if `options` is invalid, or if a run could not be completed.
+    pub fn prove(&self, options: &ProveOptions) -> Result<Proof, SearchError> {
+        match options.mistake() {
+            Some(mistake) => Err(Unanswered::Mistaken(mistake)),
+            None => Ok(with_default_work(|work| prove::prove(self, options, work))?),
+        }
+    }
+
+    /// Runs each variant of this scenario on seeds 1 to `seeds` and ranks the variants. `confidence` is the level of
+    /// the confidence intervals, strictly between 0 and 1.
+    ///
+    /// ```
+    /// use rollproof::{Pool, Scenario, ScenarioError, Variant};
+    ///
+    /// let under = |name: &str| {
+    ///     let plan = Scenario::builder("compare").version("1.14.10", "1.15.7").pool(Pool::new("workers", 3));
+    ///     let plan = plan.strategy(name).build()?;
+    ///     Ok::<_, ScenarioError>(Variant { name: name.to_owned(), plan })
+    /// };
+    /// let variants = [under("kops-1.15")?, under("masters-parallel")?];
+    /// let compared = variants[0].plan.compare(&variants, 5, 0.95)?;
+    /// assert_eq!(compared.rows[0].name, "kops-1.15", "the best first");
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    ///
+    /// # Errors
+    /// Fails if there are no variants or no seeds, if `confidence` is out of range, or if a run could not be completed.
+    pub fn compare(&self, variants: &[Variant], seeds: u64, confidence: f64) -> Result<Comparison, SearchError> {
+        if variants.is_empty() || seeds == 0 || !(confidence > 0.0 && confidence < 1.0) {
+            let said =
+                "a comparison needs at least one variant, at least one seed, and a confidence strictly between 0 and 1";
+            return Err(Unanswered::Mistaken(said.to_owned()));
+        }
+        Ok(with_default_work(|work| prove::compare::compare(self, variants, (seeds, confidence), work))?)
+    }
+}
+
+/// Calls `ask` with a `Work` that uses all CPU cores and has no progress reporting, cancellation or journal.
+pub(super) fn with_default_work<T>(ask: impl FnOnce(&mut Work<'_>) -> T) -> T {
+    let stop = AtomicBool::new(false);
+    ask(&mut Work { jobs: 0, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal })
+}

@@ -1,0 +1,50 @@
+//! Helpers that build TOML values in memory. The values have no source location until they are printed and parsed.
+
+use crate::config::{Key, Place, Table, Value, ValueKind};
+
+pub(super) const fn empty_table() -> Table {
+    Table { entries: Vec::new(), place: Place::Nowhere }
+}
+
+/// Sets a key, replacing any previous value.
+pub(super) fn set_key(table: &mut Table, name: &str, kind: ValueKind) {
+    let value = Value { kind, place: Place::Nowhere };
+    match table.entries.iter_mut().find(|(key, _)| key.name == name) {
+        Some((_, before)) => *before = value,
+        None => table.entries.push((Key { name: name.to_owned(), place: Place::Nowhere }, value)),
+    }
+}
+
+/// Creates a TOML string value.
+pub(super) fn string_value(of: &str) -> ValueKind {
+    ValueKind::String(of.to_owned())
+}
+
+/// Creates a table of sub-tables, keyed by name.
+pub(super) fn table_of_tables(parts: Vec<(String, Table)>) -> ValueKind {
+    let mut table = empty_table();
+    for (name, part) in parts {
+        set_key(&mut table, &name, ValueKind::Table(part));
+    }
+    ValueKind::Table(table)
+}
+
+/// Returns the table under this key. Creates it if the key is missing or has another type.
+pub(super) fn table_at<'t>(table: &'t mut Table, name: &str) -> &'t mut Table {
+    if !matches!(table.get(name), Some(Value { kind: ValueKind::Table(_), .. })) {
+        set_key(table, name, ValueKind::Table(empty_table()));
+    }
+    match table.get_mut(name) {
+        Some(Value { kind: ValueKind::Table(inner), .. }) => inner,
+        _ => unreachable!("the key was just set to a table"),
+    }
+}
+
+/// Appends a table to the array under this key.
+pub(super) fn append(table: &mut Table, name: &str, part: Table) {
+    let value = Value { kind: ValueKind::Table(part), place: Place::Nowhere };
+    match table.get_mut(name) {
+        Some(Value { kind: ValueKind::Array(items), .. }) => items.push(value),
+        _ => set_key(table, name, ValueKind::Array(vec![value])),
+    }
+}

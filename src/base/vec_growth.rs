@@ -1,0 +1,48 @@
+//! Capacity growth policies for vectors. The default doubling reallocates a long vector too often and wastes memory
+//! across thousands of short ones.
+
+use std::collections::VecDeque;
+use std::ops::Range;
+
+/// A full vector whose length is in this range grows by a factor of [`FAST_GROWTH_FACTOR`], up to the end of the range.
+/// Capacity that is never written uses no physical memory, but each reallocation leaves behind a freed block that does.
+const FAST_GROWTH_RANGE: Range<usize> = 1 << 10..1 << 20;
+const FAST_GROWTH_FACTOR: usize = 32;
+/// Number of items by which a short vector's capacity grows.
+const SHORT_GROWTH_STEP: usize = 8;
+
+/// Appends to a vector that may become long, growing its capacity in large steps.
+#[inline]
+pub(crate) fn push_to_long_vec<T>(items: &mut Vec<T>, item: T) {
+    if items.len() == items.capacity() {
+        items.reserve(additional_capacity(items.len()));
+    }
+    items.push(item);
+}
+
+/// Appends to a queue that holds at most `window` items, growing its capacity in large steps up to that limit.
+#[inline]
+pub(crate) fn push_to_bounded_queue<T>(items: &mut VecDeque<T>, window: usize, item: T) {
+    if items.len() == items.capacity() {
+        items.reserve(additional_capacity(items.len()).min(window - items.len()));
+    }
+    items.push_back(item);
+}
+
+/// Appends to a short vector, growing its capacity in small steps. Intended for vectors that exist once per node.
+#[inline]
+pub(crate) fn push_to_short_vec<T>(items: &mut Vec<T>, item: T) {
+    if items.len() == items.capacity() {
+        items.reserve_exact(SHORT_GROWTH_STEP);
+    }
+    items.push(item);
+}
+
+#[cold]
+fn additional_capacity(len: usize) -> usize {
+    if FAST_GROWTH_RANGE.contains(&len) {
+        FAST_GROWTH_RANGE.end.min(len * FAST_GROWTH_FACTOR) - len
+    } else {
+        2 * SHORT_GROWTH_STEP
+    }
+}

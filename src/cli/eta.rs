@@ -1,0 +1,68 @@
+//! Estimates the remaining time from the rate of progress so far.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+/// The minimum time and number of completed items to base an estimate on.
+const MIN_SAMPLE: (Duration, u64) = (Duration::from_secs(3), 16);
+
+/// Estimates the remaining time from samples of elapsed time and completed items.
+///
+/// Only the later half of the elapsed time counts, because early work may be slower, or restored from a journal.
+#[derive(Debug, Default)]
+pub(crate) struct EtaEstimator {
+    /// Samples of elapsed time and completed items. The oldest is from about half of the elapsed time.
+    marks: VecDeque<(Duration, u64)>,
+    now: (Duration, u64),
+}
+
+impl EtaEstimator {
+    /// Records that `done` items are complete after the time `passed`.
+    pub(crate) fn record(&mut self, passed: Duration, done: u64) {
+        self.now = (passed, done);
+        // Space the samples geometrically, so that a few dozen cover any duration.
+        if self.marks.back().is_none_or(|(last, _)| passed >= *last + *last / 32 + MIN_SAMPLE.0 / 32) {
+            self.marks.push_back(self.now);
+        }
+        while self.marks.get(1).is_some_and(|(next, _)| *next <= passed / 2) {
+            self.marks.pop_front();
+        }
+    }
+
+    /// The estimated time until `of` items are complete. `None` if there is too little data or nothing remains.
+    pub(crate) fn time_left(&self, of: u64) -> Option<Duration> {
+        let (since, before) = self.marks.front()?;
+        let (time, made) = (self.now.0.checked_sub(*since)?, self.now.1.checked_sub(*before)?);
+        let rest = of.checked_sub(self.now.1)?;
+        let tells = time >= MIN_SAMPLE.0 && made >= MIN_SAMPLE.1 && rest > 0;
+        tells.then(|| Duration::from_secs_f64((time.as_secs_f64() * rest as f64 / made as f64).min(1e9)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The estimated seconds left after these samples of elapsed seconds and completed items.
+    fn seconds_left(told: impl IntoIterator<Item = (u64, u64)>, of: u64) -> Option<u64> {
+        let mut pace = EtaEstimator::default();
+        told.into_iter().for_each(|(second, done)| pace.record(Duration::from_secs(second), done));
+        pace.time_left(of).map(|left| left.as_secs())
+    }
+
+    #[test]
+    fn eta_uses_the_rate_of_the_later_half_of_the_elapsed_time() {
+        assert_eq!(seconds_left((0..=100).map(|second| (second, second * 10)), 2000), Some(100));
+        let known_before = |second| if second == 0 { 0 } else { 100_000 + second };
+        let after = seconds_left((0..=100).map(|second| (second, known_before(second))), 100_300);
+        assert_eq!(after, Some(200), "what an earlier proof had done in no time is no pace");
+    }
+
+    #[test]
+    fn no_eta_with_too_little_data_or_an_unknown_total() {
+        assert_eq!(seconds_left([(0, 0), (1, 1000)], 2000), None);
+        assert_eq!(seconds_left([(0, 0), (100, 3)], 2000), None);
+        assert_eq!(seconds_left([(0, 0), (100, 3000)], 0), None);
+        assert_eq!(seconds_left([(0, 0), (100, 2000)], 2000), None, "all is done");
+    }
+}

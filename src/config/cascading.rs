@@ -1,0 +1,110 @@
+//! Suppresses cascading errors, so that one mistake produces one diagnostic.
+//!
+//! An invalid value is replaced by its default and reading continues, to find all mistakes in one pass. A later
+//! consistency error may be caused only by that default. Such an error is therefore hidden if it is at the invalid
+//! value or in the same section of the file.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::diagnostic::{Diagnostics, Place, Problem, Severity, code};
+use super::value::{Table, Value, ValueKind};
+
+/// A section of the file: the index of a top-level key and, optionally, of a table under it, such as one workload under
+/// `app` or one pool under `node_pool`.
+type Section = (usize, Option<usize>);
+
+impl Diagnostics {
+    /// Removes duplicate diagnostics, and errors that may only be consequences of other errors.
+    pub fn drop_followers(&self, root: &Table) {
+        let mut reported = self.reported.borrow_mut();
+        let of_one_value = std::mem::take(&mut reported.misread);
+        let problems = &mut reported.problems;
+        // Only consistency errors can cascade: every other error is about a single value, key or name.
+        let may_follow = |(at, problem): (usize, &Problem)| {
+            problem.code == code::VALUE
+                && problem.severity == Severity::Error
+                && of_one_value.binary_search(&at).is_err()
+        };
+        let may_follow: Vec<bool> = problems.iter().enumerate().map(may_follow).collect();
+        let parts = if may_follow.contains(&true) { sections_by_location(root) } else { BTreeMap::new() };
+        let is_mistake = |(problem, follower): &(&Problem, &bool)| !**follower && problem.severity == Severity::Error;
+        let mistakes: BTreeSet<Place> =
+            problems.iter().zip(&may_follow).filter(is_mistake).map(|(problem, _)| problem.place).collect();
+        let broken: BTreeSet<Section> = mistakes.iter().filter_map(|place| parts.get(place).copied()).collect();
+        let follows =
+            |place: &Place| mistakes.contains(place) || parts.get(place).is_some_and(|part| broken.contains(part));
+        let mut told = BTreeSet::new();
+        let mut may_follow = may_follow.into_iter();
+        problems.retain(|problem| {
+            let follows = may_follow.next() == Some(true) && follows(&problem.place);
+            !follows && told.insert((problem.place, problem.message.clone()))
+        });
+    }
+}
+
+/// Maps the location of each key and value to the section of the file that contains it.
+fn sections_by_location(root: &Table) -> BTreeMap<Place, Section> {
+    let mut parts = BTreeMap::new();
+    for (top, (key, value)) in root.entries.iter().enumerate() {
+        parts.insert(key.place, (top, None));
+        record_section(value, (top, None), &mut parts);
+    }
+    parts
+}
+
+/// Records the section of a value and of everything nested in it.
+fn record_section(value: &Value, part: Section, parts: &mut BTreeMap<Place, Section>) {
+    parts.insert(value.place, part);
+    // Scalars belong to the section of their enclosing table.
+    let below = |index, value: &Value| match value.kind {
+        ValueKind::Table(_) | ValueKind::Array(_) => (part.0, part.1.or(Some(index))),
+        ValueKind::String(_)
+        | ValueKind::Integer(_)
+        | ValueKind::Float(_)
+        | ValueKind::Bool(_)
+        | ValueKind::Datetime(_)
+        | ValueKind::Invalid => part,
+    };
+    if let ValueKind::Array(items) = &value.kind {
+        for (index, item) in items.iter().enumerate() {
+            record_section(item, below(index, item), parts);
+        }
+    }
+    if let ValueKind::Table(table) = &value.kind {
+        parts.insert(table.place, part);
+        for (index, (key, value)) in table.entries.iter().enumerate() {
+            let part = below(index, value);
+            parts.insert(key.place, part);
+            record_section(value, part, parts);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::config::{Diagnostics, Problem, Reader, Sources, code, parse};
+
+    /// Returns the messages that survive suppression when every pool reports a consistency error.
+    fn surviving_messages(text: &str) -> Vec<String> {
+        let (mut sources, problems) = (Sources::new(), Diagnostics::new());
+        let id = sources.add("plan.toml", text);
+        let root = parse(&sources, id, &problems);
+        let mut reader = Reader::new(&root, &problems);
+        for mut pool in reader.optional("pool").tables() {
+            let _ = pool.optional("count").u32(0..=9);
+            pool.error(code::VALUE, format!("{} does not go together", pool.path()));
+            pool.finish();
+        }
+        reader.finish();
+        problems.report(Problem::warning(code::VALUE, "doubtful", root.place));
+        problems.drop_followers(&root);
+        problems.sorted().into_iter().map(|problem| problem.message).collect()
+    }
+
+    #[test]
+    fn only_errors_that_may_follow_from_a_malformed_value_are_suppressed() {
+        let told = surviving_messages("[[pool]]\ncount = \"x\"\n[[pool]]\ncount = 2\n");
+        let misread = "`pool[0].count` must be a whole number from 0 to 9, found the string \"x\"";
+        assert_eq!(told, ["doubtful", misread, "pool[1] does not go together"]);
+    }
+}

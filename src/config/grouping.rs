@@ -1,0 +1,66 @@
+//! Groups diagnostics that report the same mistake in several places, so that it is shown once.
+
+use super::diagnostic::{Place, Problem, Severity};
+
+/// A diagnostic, and the other locations that have the same mistake.
+pub(super) struct ProblemGroup {
+    pub(super) problem: Problem,
+    pub(super) also: Vec<Place>,
+}
+
+/// Groups diagnostics whose text differs only in table names and values. Groups are ordered by first occurrence.
+pub(super) fn group_problems(all: Vec<Problem>) -> Vec<ProblemGroup> {
+    let mut groups: Vec<ProblemGroup> = Vec::new();
+    let mut known: std::collections::BTreeMap<(Severity, &'static str, String), usize> = Default::default();
+    for problem in all {
+        let words = format!(
+            "{}\n{}",
+            normalize_message(&problem.message),
+            normalize_message(problem.help.as_deref().unwrap_or_default())
+        );
+        let group = *known.entry((problem.severity, problem.code, words)).or_insert(groups.len());
+        match groups.get_mut(group).filter(|_| problem.labels.is_empty()) {
+            Some(first) => first.also.push(problem.place),
+            None => groups.push(ProblemGroup { problem, also: Vec::new() }),
+        }
+    }
+    groups
+}
+
+/// Normalizes a message for grouping: masks the second segment of each key path, and removes quoted values and digits.
+fn normalize_message(text: &str) -> String {
+    let mut shape = String::new();
+    for (index, piece) in text.split('`').enumerate() {
+        match (index % 2, piece.split_once(['.', '['])) {
+            (1, Some((first, rest))) => {
+                let after = rest.find(['.']).map_or("", |end| &rest[end..]);
+                shape.push_str(&format!("`{first}.*{after}`"));
+            }
+            (1, None) => shape.push_str(&format!("`{piece}`")),
+            (_, _) => shape.push_str(piece),
+        }
+    }
+    // Text in double quotes is a value, so drop it.
+    let outside = shape.split('"').step_by(2).collect::<Vec<_>>().join("\"");
+    outside.chars().filter(|c| !c.is_ascii_digit()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_same_mistake_in_many_workloads_is_grouped_and_others_are_not() {
+        let told = |text: &str| Problem::error("E1", text, Place::Nowhere);
+        let groups = group_problems(vec![
+            told("`app.a.grace`: `30` has no unit; write \"30s\""),
+            told("`app.b.grace`: `45` has no unit; write \"45s\""),
+            told("`app.a.wait`: `30` has no unit; write \"30s\""),
+            told("unknown key `grase` in `app.a`"),
+            told("unknown key `grase` in `app.b`"),
+            told("unknown key `cuont` in `app.b`"),
+        ]);
+        let counts: Vec<usize> = groups.iter().map(|group| group.also.len()).collect();
+        assert_eq!(counts, [1, 0, 1, 0]);
+    }
+}

@@ -1,0 +1,103 @@
+//! Faults of the leader-elected components: kube-controller-manager and kube-scheduler.
+
+use super::entry::{FaultEntry, FaultSet, Lasting, Strike};
+use super::process::{SIGNAL_SETTINGS, stop_process};
+use super::target::{Aim, Victim};
+use crate::base::Span;
+use crate::config::{Entry, Kind, Setting, Values};
+use crate::world::messages::disturbance::{Disturbance, MasterProcess};
+
+/// The fault in which a kube-controller-manager process crashes and restarts.
+pub(super) static CONTROLLER_MANAGER_CRASH: FaultEntry = FaultEntry {
+    entry: &Entry {
+        name: "controller-manager-crash",
+        about: "A kube-controller-manager process crashes and is restarted.",
+        details: "If the crashed kube-controller-manager was the leader, endpoints, PodDisruptionBudgets and replicas \
+                  are not reconciled until its lease has expired (15 s) and a new leader has synced its caches. The \
+                  restarted process has a new identity and waits for the lease like any other candidate.",
+        settings: &SIGNAL_SETTINGS,
+        sources: &[
+            "client-go tools/leaderelection/leaderelection.go",
+            "kubernetes component-base/config/v1alpha1/defaults.go",
+        ],
+    },
+    set: FaultSet::Core,
+    aim: Aim::Master,
+    lasting: Some(Lasting {
+        default: Span::secs(2),
+        source: "kubernetes pkg/kubelet/kuberuntime: no back-off after the first crash, so the time is the kubelet's \
+                 next check (1 s) plus the container's startup",
+    }),
+    strike: controller_manager_crash,
+};
+
+fn controller_manager_crash(values: &Values, victim: Victim) -> Option<Strike> {
+    stop_process(values, victim, MasterProcess::ControllerManager)
+}
+
+/// The fault in which a kube-scheduler process crashes and restarts.
+pub(super) static SCHEDULER_CRASH: FaultEntry = FaultEntry {
+    entry: &Entry {
+        name: "scheduler-crash",
+        about: "A kube-scheduler process crashes and is restarted.",
+        details: "If the crashed kube-scheduler was the leader, no pods are scheduled until its lease has expired (15 \
+                  s) and a new leader takes over. From Kubernetes 1.22, a scheduler that receives SIGTERM releases \
+                  its lease before it exits.",
+        settings: &SIGNAL_SETTINGS,
+        sources: &["client-go tools/leaderelection/leaderelection.go", "kubernetes PR 100305"],
+    },
+    set: FaultSet::Independent,
+    aim: Aim::Master,
+    lasting: Some(Lasting {
+        default: Span::secs(2),
+        source: "kubernetes pkg/kubelet/kuberuntime: no back-off after the first crash, so the time is the kubelet's \
+                 next check (1 s) plus the container's startup",
+    }),
+    strike: scheduler_crash,
+};
+
+fn scheduler_crash(values: &Values, victim: Victim) -> Option<Strike> {
+    stop_process(values, victim, MasterProcess::Scheduler)
+}
+
+/// The fault in which a control-plane node's clock runs too fast or too slow.
+pub(super) static CLOCK_DRIFT: FaultEntry = FaultEntry {
+    entry: &Entry {
+        name: "clock-drift",
+        about: "A control-plane node's clock runs too fast or too slow, which disturbs leader election.",
+        details: "Clock drift affects the leader election of kube-controller-manager and kube-scheduler. Each \
+                  candidate measures lease expiry on its own clock, so a constant offset between clocks is harmless \
+                  but a different clock rate is not. A leader with a slow clock keeps acting after another candidate \
+                  has acquired the lease, so there are two leaders. A follower with a fast clock takes the lease from \
+                  a leader that could not renew it during a brief API outage. When the fault ends, the clock runs at \
+                  its normal rate.",
+        settings: &CLOCK_DRIFT_SETTINGS,
+        sources: &["client-go tools/leaderelection/leaderelection.go (clock skew rate)"],
+    },
+    set: FaultSet::Independent,
+    aim: Aim::Master,
+    lasting: Some(Lasting {
+        default: Span::mins(60),
+        source: "rollproof's estimate of how long a clock drifts: the time until an operator checks the clocks",
+    }),
+    strike: clock_drift,
+};
+
+static CLOCK_DRIFT_SETTINGS: [Setting; 1] = [Setting {
+    key: "pace",
+    about: "Rate of the node's drifting clock, as a percentage of real time: 50 is half speed, 200 is double speed.",
+    kind: Kind::Count { min: 1, max: 10_000 },
+    default: "50",
+    unit: "percent",
+    source: "rollproof's estimate of a drifting clock's rate: slower than leader election tolerates with a 15 s lease \
+         duration and a 10 s renew deadline",
+}];
+
+fn clock_drift(values: &Values, victim: Victim) -> Option<Strike> {
+    let Victim::Master(master) = victim else { return None };
+    let pace = values.count("pace") as u32;
+    Some(Strike {
+        disturbance: Disturbance::ClockPace { master, pace },
+        repair: Some(Disturbance::ClockPace { master, pace: 100 }),
+    })
+}

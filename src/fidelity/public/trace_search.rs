@@ -1,0 +1,50 @@
+//! Helpers that search a run's trace for the events that are compared with published reports.
+
+use crate::base::Time;
+use crate::observe::trace::{Record, Trace};
+use crate::sim::Finished;
+use crate::world::ids::PodId;
+use crate::world::messages::fact::Fact;
+
+/// Returns all trace events of a run. Empty if tracing was off.
+pub(super) fn records(finished: &Finished) -> &[Record] {
+    finished.trace.as_ref().map_or(&[], |trace| &trace.records)
+}
+
+/// Returns the time in seconds of the first matching trace event at or after `from`, or NaN if there is none.
+pub(super) fn first_event_secs(finished: &Finished, from: f64, is: impl Fn(&Fact) -> bool) -> f64 {
+    let found = records(finished).iter().find(|record| record.at.secs_f64() >= from && is(&record.fact));
+    found.map_or(f64::NAN, |record| record.at.secs_f64())
+}
+
+/// Returns the time in seconds of the last matching trace event, or NaN if there is none.
+pub(super) fn last_event_secs(finished: &Finished, is: impl Fn(&Fact) -> bool) -> f64 {
+    let found = records(finished).iter().rev().find(|record| is(&record.fact));
+    found.map_or(f64::NAN, |record| record.at.secs_f64())
+}
+
+/// Returns the time in seconds at which the first fault was injected, or NaN if none was.
+pub(super) fn first_fault_secs(finished: &Finished) -> f64 {
+    first_event_secs(finished, 0.0, |fact| matches!(fact, Fact::FaultStruck { .. }))
+}
+
+/// Returns whether the pod belongs to the workload named `app`.
+pub(super) fn belongs_to_workload(trace: &Trace, pod: PodId, app: &str) -> bool {
+    trace.names.app_of.get(pod).is_some_and(|of| trace.names.apps[*of] == app)
+}
+
+/// Returns a workload's batches of lost requests, each as its start time, the time it was recorded, and its size.
+pub(super) fn lost_request_batches<'f>(
+    finished: &'f Finished,
+    app: &'f str,
+) -> impl Iterator<Item = (Time, Time, u64)> + 'f {
+    let names = finished.trace.as_ref().map(|trace| &trace.names.groups);
+    let of = move |group| {
+        let label: Option<&String> = names.and_then(|names| names.get(group));
+        label.is_some_and(|label| label.split('/').next() == Some(app))
+    };
+    records(finished).iter().filter_map(move |record| match record.fact {
+        Fact::RequestsLost { group, count, since, .. } if of(group) => Some((since, record.at, count)),
+        _ => None,
+    })
+}

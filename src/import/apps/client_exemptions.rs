@@ -1,0 +1,109 @@
+//! Which workloads get simulated clients.
+//!
+//! Every workload behind a Service gets clients, unless its role shows that no request to it can be lost. An exempt
+//! workload must still be available after the upgrade, and webhooks are called by the simulated API server.
+
+use super::services::{PortPurpose, Service};
+use super::{App, WorkloadKind, image_name, live, pdbs};
+use crate::import::tree::YamlRef;
+
+/// Images of control planes whose proxies and agents keep working on their last configuration.
+const CONTROL_PLANE_IMAGES: [&str; 6] =
+    ["istio/pilot", "istio-release/pilot", "envoyproxy/gateway", "/contour", "calico/typha", "linkerd/controller"];
+/// Labels with which distributions mark the add-ons that they manage.
+const ADD_ON_LABELS: [&str; 4] = [
+    "addonmanager.kubernetes.io/mode",
+    "kubernetes.io/cluster-service",
+    "eks.amazonaws.com/component",
+    "kubernetes.azure.com/managedby",
+];
+
+/// Why a Service gives a workload no simulated clients.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ClientExemption {
+    NotRunning,
+    Webhook,
+    AggregatedApi,
+    Monitoring,
+    ControlPlane,
+    NodeAgent,
+    AddOn,
+    ReplicatedStore,
+}
+
+impl ClientExemption {
+    pub(super) const fn reason(self) -> &'static str {
+        match self {
+            ClientExemption::NotRunning => "the workload has no Ready pod before the upgrade",
+            ClientExemption::Webhook => "only the API server calls this webhook",
+            ClientExemption::AggregatedApi => "only the API server calls this aggregated API",
+            ClientExemption::Monitoring => "its Service has only metrics and health ports",
+            ClientExemption::ControlPlane => "the proxies and agents that it configures keep working without it",
+            ClientExemption::NodeAgent => "this DaemonSet serves only its own node",
+            ClientExemption::AddOn => "this cluster add-on does not serve application requests",
+            ClientExemption::ReplicatedStore => {
+                "clients of a headless StatefulSet fail over, and its PodDisruptionBudget keeps a pod Ready"
+            }
+        }
+    }
+
+    /// Whether the exemption also applies to workloads that are configured with the Service's address.
+    pub(super) const fn excludes_known_callers(self) -> bool {
+        !matches!(self, ClientExemption::AddOn | ClientExemption::ReplicatedStore)
+    }
+}
+
+/// Why `service` gives `app` no clients, if there is a reason.
+pub(super) fn client_exemption(app: &App<'_>, service: &Service<'_>) -> Option<ClientExemption> {
+    let by_purpose = match service.purpose {
+        PortPurpose::Clients => None,
+        PortPurpose::Webhook => Some(ClientExemption::Webhook),
+        PortPurpose::AggregatedApi => Some(ClientExemption::AggregatedApi),
+        PortPurpose::Monitoring => Some(ClientExemption::Monitoring),
+    };
+    if !live::has_ready_pod(app) {
+        Some(ClientExemption::NotRunning)
+    } else if by_purpose.is_some() {
+        by_purpose
+    } else if is_proxy_control_plane(app) {
+        Some(ClientExemption::ControlPlane)
+    } else if service.service_type() == "LoadBalancer" {
+        None
+    } else if is_node_agent(app, service) {
+        Some(ClientExemption::NodeAgent)
+    } else if is_add_on(app) {
+        Some(ClientExemption::AddOn)
+    } else {
+        let is_store = app.shape == WorkloadKind::StatefulSet && service.is_headless();
+        (is_store && pdbs::pdb_keeps_a_pod_ready(app)).then_some(ClientExemption::ReplicatedStore)
+    }
+}
+
+/// Whether the workload only configures proxies or agents, so that no request passes through it.
+pub(super) fn is_proxy_control_plane(app: &App<'_>) -> bool {
+    let is_known = |container: YamlRef<'_>| {
+        let image = container.text_at("image").unwrap_or_default();
+        CONTROL_PLANE_IMAGES.iter().any(|name| image.contains(&format!("{name}:")) || image.ends_with(name))
+    };
+    // The pods of Contour's and Envoy Gateway's proxies have a helper container with the control plane's image.
+    app.containers().any(is_known) && !app.containers().any(|container| image_name(container) == "envoy")
+}
+
+/// Whether the workload is a DaemonSet that serves only its own node. A drain evicts its clients before it stops.
+fn is_node_agent(app: &App<'_>, service: &Service<'_>) -> bool {
+    let is_local = service.object.at.text_at("spec.internalTrafficPolicy") == Some("Local");
+    let uses_host = app.pod.is_true_at("hostNetwork")
+        || app.pod.is_true_at("hostPID")
+        || app.pod.items_at("volumes").any(|volume| volume.field("hostPath").is_some());
+    app.shape == WorkloadKind::DaemonSet
+        && (is_local || service.service_type() == "ClusterIP" && (uses_host || service.is_headless()))
+}
+
+/// Whether the workload is a managed or critical add-on in `kube-system`. CoreDNS is excluded, because every
+/// application depends on it.
+pub(super) fn is_add_on(app: &App<'_>) -> bool {
+    let is_managed = app.object.labels().iter().chain(&app.labels).any(|(key, _)| ADD_ON_LABELS.contains(key));
+    let is_critical = app.pod.text_at("priorityClassName").is_some_and(|class| class.starts_with("system-"));
+    let is_coredns = app.containers().any(|container| image_name(container).contains("coredns"));
+    app.object.namespace == "kube-system" && (is_managed || is_critical) && !is_coredns
+}

@@ -1,0 +1,169 @@
+//! Gives each workload its simulated clients and the path that their requests take. Manifests do not specify request
+//! rates, so the import has to guess every group of clients.
+
+use std::collections::BTreeMap;
+
+use super::balancers::{self, LoadBalancer};
+use super::clouds::Cloud;
+use super::lookup::ObjectIndex;
+use super::routers::{Router, Routers};
+use super::routes::{Frontend, Route, RouteResolver};
+use super::services::Service;
+use super::{App, calls, client_exemptions, live};
+use crate::import::naming::UniqueNames;
+use crate::import::objects::Object;
+use crate::import::tables::{Sourced, Table, toml_string};
+
+/// The assumed rate of a client group, in requests per second. The time at risk of dropping requests does not depend on
+/// it.
+pub(in crate::import) const RPS: u32 = 10;
+
+/// The input objects, and the cloud provider that the cluster runs on.
+pub(in crate::import) struct ClientContext<'c, 'a> {
+    pub(in crate::import) objects: &'c [Object<'a>],
+    pub(in crate::import) lookup: &'c ObjectIndex<'a>,
+    pub(in crate::import) cloud: Option<Sourced<Cloud>>,
+}
+
+/// The ways in which requests reach one workload. Rates are in requests per second.
+#[derive(Clone, Debug, Default)]
+struct TrafficSources {
+    balancers: Vec<LoadBalancer>,
+    /// The rate of external clients that come through one of `balancers`.
+    external: Option<u32>,
+    /// The rate of external clients that come through a proxy, by the proxy's name.
+    proxied: BTreeMap<String, u32>,
+    /// The names of the workloads that call this one.
+    callers: Vec<String>,
+    /// The rate of the in-cluster clients that represent unknown callers.
+    internal: Option<u32>,
+    /// Set if the workload is an ingress controller or gateway, so that other workloads' requests pass through it.
+    router: Option<Router>,
+}
+
+impl TrafficSources {
+    fn has_external_clients(&self) -> bool {
+        self.external.is_some() || !self.proxied.is_empty()
+    }
+
+    fn has_clients(&self) -> bool {
+        self.has_external_clients() || !self.callers.is_empty() || self.internal.is_some() || self.router.is_some()
+    }
+
+    fn add_load_balancer(&mut self, balancer: LoadBalancer, service: &Service<'_>) {
+        self.balancers.push(balancer);
+        self.external = self.external.max(Some(rps_per_workload(service)));
+    }
+}
+
+/// Sets each workload's load balancer, `router` and clients. Returns whether the `clients` node pool is needed.
+pub(in crate::import) fn add_client_rows<'a>(
+    apps: &mut [App<'a>],
+    services: &[Service<'a>],
+    context: &ClientContext<'_, 'a>,
+    cluster: &mut Table,
+) -> bool {
+    let mut entries = vec![TrafficSources::default(); apps.len()];
+    let cloud = context.cloud.as_ref();
+    let resolver =
+        RouteResolver { lookup: context.lookup, routers: Routers::new(apps), cloud: cloud.map(|it| it.value) };
+    for route in resolver.resolve_routes(context.objects, services, cluster) {
+        add_route_clients(&route, apps, context.lookup, &mut entries);
+    }
+    for (caller, called) in calls::find_workload_calls(apps, services, context.lookup) {
+        entries[called].callers.push(apps[caller].name.clone());
+    }
+    let pairs = || services.iter().flat_map(|service| service.apps.iter().map(move |index| (service, *index)));
+    let served: Vec<_> = pairs()
+        .filter(|(service, index)| client_exemptions::client_exemption(&apps[*index], service).is_none())
+        .collect();
+    // A NodePort Service adds clients only to a workload without external ones, and a ClusterIP Service only to a
+    // workload without any.
+    for kind in ["LoadBalancer", "NodePort", "ClusterIP"] {
+        for &(service, index) in served.iter().filter(|(service, _)| service.service_type() == kind) {
+            let own = &mut entries[index];
+            match kind {
+                "ClusterIP" if !own.has_clients() => own.internal = Some(rps_per_workload(service)),
+                "LoadBalancer" => own.add_load_balancer(LoadBalancer::of_service(service, cloud), service),
+                "NodePort" if !own.has_external_clients() => {
+                    own.add_load_balancer(LoadBalancer::of_service(service, cloud), service)
+                }
+                _ => {}
+            }
+        }
+    }
+    for (service, index) in pairs().filter(|(_, index)| !entries[*index].has_clients()) {
+        if let Some(exemption) = client_exemptions::client_exemption(&apps[index], service) {
+            let reason = format!("No clients are simulated: {}. To add a caller:", exemption.reason());
+            apps[index].table.hint = Some((reason, format!("traffic.users = {{ from = \"app:NAME\", rps = {RPS} }}")));
+        }
+    }
+    let needs_pool = entries.iter().any(|own| own.internal.is_some());
+    apps.iter_mut().zip(entries).for_each(|(app, own)| write_traffic_rows(app, own, context.lookup));
+    needs_pool
+}
+
+/// Adds the clients of a route. The route shows that its backend has clients, whatever the backend's role.
+fn add_route_clients(
+    route: &Route<'_, '_>,
+    apps: &[App<'_>],
+    lookup: &ObjectIndex<'_>,
+    entries: &mut [TrafficSources],
+) {
+    let Route { object, carrier, backend } = route;
+    for &index in backend.apps.iter().filter(|index| live::has_ready_pod(&apps[**index])) {
+        let balancer = match *carrier {
+            Frontend::Router(router) if router.app != index => {
+                entries[router.app].router = Some(router);
+                entries[index].proxied.insert(apps[router.app].name.clone(), rps_per_workload(backend));
+                continue;
+            }
+            Frontend::Alb { auto_mode } => LoadBalancer::alb(object, backend, auto_mode),
+            Frontend::GoogleHttp => LoadBalancer::google_http(object, backend, lookup),
+            Frontend::Router(_) | Frontend::Unknown => LoadBalancer::generic(
+                &format!("the input does not show which load balancer or proxy serves {} {}", object.word, object.name),
+                object.at.location(),
+            ),
+        };
+        entries[index].add_load_balancer(balancer, backend);
+    }
+}
+
+/// Returns the request rate of each workload behind a Service, which splits its requests evenly.
+fn rps_per_workload(service: &Service<'_>) -> u32 {
+    (RPS / service.apps.len().max(1) as u32).max(1)
+}
+
+fn write_traffic_rows(app: &mut App<'_>, mut entries: TrafficSources, lookup: &ObjectIndex<'_>) {
+    if let Some(router) = entries.router {
+        router.add_router_row(app);
+        let reason = "external clients reach the ingress controller through a load balancer";
+        entries.balancers.push(LoadBalancer::generic(reason, app.object.at.location()));
+        entries.external = None;
+    }
+    balancers::add_load_balancer_rows(app, &entries.balancers, lookup);
+    let mut names = UniqueNames::default();
+    let mut group = |name: &str, from: String, rps: u32, reason: &str| {
+        let key = format!("traffic.{}", names.allocate(&[name]));
+        app.table.add_assumed(&key, format!("{{ from = {from}, rps = {rps} }}"), reason);
+    };
+    let unknown_rate = "manifests do not specify request rates";
+    if let Some(rps) = entries.external {
+        group("users", toml_string("outside"), rps, unknown_rate);
+    }
+    for (router, rps) in &entries.proxied {
+        group("users", format!("\"outside\", via = {}", toml_string(router)), *rps, unknown_rate);
+    }
+    if let Some(rps) = entries.internal {
+        group(
+            "users",
+            toml_string("pool:clients"),
+            rps,
+            "the input does not show which clients call this Service, or how often",
+        );
+    }
+    for caller in &entries.callers {
+        let reason = format!("{caller} is configured with this Service's address; {unknown_rate}");
+        group(caller, toml_string(&format!("app:{caller}")), RPS, &reason);
+    }
+}

@@ -1,0 +1,97 @@
+//! Reports custom resources for which an operator runs pods that are not in the input.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::App;
+use crate::base::CollectMap;
+use crate::import::gaps::{Gap, GapSubject};
+use crate::import::kinds::Kind;
+use crate::import::objects::Object;
+use crate::import::tree::YamlRef;
+
+/// Fields that operators use for a pod count.
+const POD_COUNT_FIELDS: [&str; 6] =
+    ["instances", "members", "nodeCount", "replicaCount", "replicas", "replicasPerShard"];
+/// Fields that operators use for a pod template or a list of pod groups.
+const POD_TEMPLATE_FIELDS: [&str; 4] = ["nodeSets", "podSpec", "podTemplate", "podTemplateSpec"];
+/// How many levels below `spec` are searched; an estimate. This reaches `template.spec.containers`, but not the
+/// patterns of policy engines, which also mention containers.
+const MAX_SEARCH_DEPTH: usize = 3;
+/// API groups in which `replicas` counts nodes instead of pods.
+const MACHINE_API_GROUPS: [&str; 3] = ["cluster.x-k8s.io/", "machine.openshift.io/", "machine.sapcloud.io/"];
+
+/// Reports as not simulated each unknown custom resource that declares pods and owns no imported workload.
+pub(in crate::import) fn operator_gaps(objects: &[Object<'_>], apps: &[App<'_>]) -> Vec<Gap> {
+    let owners = workload_owners(objects, apps);
+    let gap = |object: &Object<'_>| {
+        let at = find_pod_declaration(object.at.field("spec")?, MAX_SEARCH_DEPTH).or_else(|| {
+            (super::operator_workloads::is_operator_workload(object) || is_flagger_canary(object)).then_some(object.at)
+        })?;
+        let message = format!(
+            "an operator runs pods for {}, but its pods, Services and PodDisruptionBudgets are not in the input",
+            object.display_name()
+        );
+        let fix = "read the cluster with --context NAME, which includes the objects that the operator creates";
+        Some(Gap::in_object(GapSubject::Operator, object, message, fix).with_location(at.location()))
+    };
+    let is_unknown =
+        |it: &&Object<'_>| it.kind == Kind::Other && !MACHINE_API_GROUPS.iter().any(|group| it.api.contains(group));
+    objects.iter().filter(is_unknown).filter(|object| !owners.contains(&OwnerKey::of(object))).filter_map(gap).collect()
+}
+
+/// Whether the object is a Flagger Canary. Flagger scales its target to zero, and creates its own Deployment and
+/// Services to replace that target.
+fn is_flagger_canary(object: &Object<'_>) -> bool {
+    object.group() == "flagger.app" && object.word == "Canary"
+}
+
+/// Finds a field at most `depth` levels below `at` that declares at least one pod.
+fn find_pod_declaration(at: YamlRef<'_>, depth: usize) -> Option<YamlRef<'_>> {
+    let depth = depth.checked_sub(1)?;
+    let mut fields = at.entries().chain(at.items().flat_map(YamlRef::entries));
+    let is_stopped = at.entries().any(|(key, value)| POD_COUNT_FIELDS.contains(&key) && value.as_int() == Some(0));
+    fields
+        .find_map(|(key, value)| {
+            // Rook has a `count` for each component, next to the settings of its pods.
+            let is_count = POD_COUNT_FIELDS.contains(&key) || key == "count" && depth == MAX_SEARCH_DEPTH - 2;
+            let declares = is_count && value.as_int() > Some(0)
+                || POD_TEMPLATE_FIELDS.contains(&key)
+                || key == "containers" && value.items().any(|container| container.field("image").is_some());
+            if declares { Some(value) } else { find_pod_declaration(value, depth) }
+        })
+        .filter(|_| !is_stopped)
+}
+
+/// Identifies the target of an owner reference. A cluster-scoped object has no namespace.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct OwnerKey<'a> {
+    kind: &'a str,
+    namespace: Option<&'a str>,
+    name: &'a str,
+}
+
+impl<'a> OwnerKey<'a> {
+    fn of(object: &Object<'a>) -> OwnerKey<'a> {
+        OwnerKey { kind: object.word, namespace: object.at.text_at("metadata.namespace"), name: object.name }
+    }
+}
+
+/// The objects that own an imported workload or its pods, directly or through other custom resources.
+fn workload_owners<'a>(objects: &[Object<'a>], apps: &[App<'a>]) -> BTreeSet<OwnerKey<'a>> {
+    let custom: BTreeMap<OwnerKey<'_>, YamlRef<'_>> =
+        objects.iter().filter(|it| it.kind == Kind::Other).map(|it| (OwnerKey::of(it), it.at)).collect_map();
+    let imported = apps.iter().filter(|app| app.object.kind != Kind::Other);
+    let mut pending: Vec<YamlRef<'_>> =
+        imported.flat_map(|app| app.pods.first().into_iter().chain([&app.object])).map(|it| it.at).collect();
+    let mut owners = BTreeSet::new();
+    while let Some(at) = pending.pop() {
+        for reference in at.items_at("metadata.ownerReferences") {
+            let [kind, name] = ["kind", "name"].map(|key| reference.text_at(key).unwrap_or_default());
+            for namespace in [at.text_at("metadata.namespace"), None] {
+                let key = OwnerKey { kind, namespace, name };
+                pending.extend(custom.get(&key).filter(|_| owners.insert(key)));
+            }
+        }
+    }
+    owners
+}

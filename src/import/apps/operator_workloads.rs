@@ -1,0 +1,77 @@
+//! Imports custom resources for which an operator creates pods, when the input has the resource (and perhaps a
+//! PodDisruptionBudget) but neither its pods nor their template.
+
+use super::{App, WorkloadKind};
+use crate::import::kinds::Kind;
+use crate::import::objects::Object;
+use crate::import::selector::Selector;
+use crate::import::tables::{Sourced, Table};
+
+/// The fields that operators use for the pod count.
+const POD_COUNT_PATHS: [&str; 5] = ["spec.replicas", "spec.instances", "spec.nodes", "spec.size", "spec.nodeCount"];
+
+/// `spec` fields that suggest that an operator creates pods for a resource: requests, storage, an image or a template.
+const POD_RELATED_FIELDS: [&str; 13] = [
+    "resources",
+    "storage",
+    "image",
+    "imageName",
+    "podTemplate",
+    "podMetadata",
+    "podSpec",
+    "containers",
+    "volumeClaimTemplates",
+    "dataVolumeClaimSpec",
+    "baseImage",
+    "nodeSelector",
+    "template",
+];
+
+/// Whether the object is a custom resource with a pod count and pod-related fields.
+pub(in crate::import) fn is_operator_workload(object: &Object<'_>) -> bool {
+    let spec = object.at.field("spec");
+    object.kind == Kind::Other
+        && declared_pod_count(object).is_some()
+        && spec.is_some_and(|spec| POD_RELATED_FIELDS.iter().any(|mark| spec.field(mark).is_some()))
+}
+
+fn declared_pod_count(object: &Object<'_>) -> Option<Sourced<u32>> {
+    let counts = POD_COUNT_PATHS.iter().filter_map(|path| object.at.get(path));
+    counts.filter_map(|at| Some(Sourced::from_input(u32::try_from(at.as_int()?).ok()?, at.location()))).next()
+}
+
+/// Creates a workload for each custom resource that declares pods but owns no live pod or workload in the input.
+pub(in crate::import) fn find_operator_workloads<'a>(objects: &[Object<'a>], apps: &[App<'a>]) -> Vec<App<'a>> {
+    let is_run = |object: &&Object<'a>| {
+        let of_it = |app: &App<'_>| {
+            app.object.name.contains(object.name) && app.object.namespace == object.namespace && !app.labels.is_empty()
+        };
+        let owned =
+            |app: &App<'_>| app.object.owner().is_some_and(|(kind, name)| kind == object.word && name == object.name);
+        apps.iter().any(|app| owned(app) || app.object.word == object.word && of_it(app))
+    };
+    let app = |object: &Object<'a>| {
+        let (name, labels, table) = (String::new(), Vec::new(), Table::default());
+        Some(App {
+            name,
+            object: *object,
+            shape: WorkloadKind::StatefulSet,
+            pod: object.at.field("spec")?,
+            labels,
+            replicas: declared_pod_count(object)?,
+            budget: None,
+            pods: Vec::new(),
+            table,
+        })
+    };
+    objects.iter().filter(|object| is_operator_workload(object) && !is_run(object)).filter_map(app).collect()
+}
+
+/// Whether a PodDisruptionBudget's selector appears to target a custom resource's pods: it mentions the resource's
+/// kind, and one of its values is the resource's name or ends with it.
+pub(in crate::import) fn selector_targets_resource(selector: &Selector, app: &App<'_>) -> bool {
+    let (kind, name) = (app.object.word.to_lowercase(), app.object.name);
+    let named = selector.values().any(|value| value == name || value.ends_with(&format!("-{name}")));
+    let of_kind = || selector.keys().chain(selector.values()).any(|word| word.to_lowercase().contains(&kind));
+    named && of_kind()
+}

@@ -1,0 +1,200 @@
+//! Imports PodDisruptionBudgets, whether they select one workload, several, or an operator's pods.
+
+use super::label_index::LabelIndex;
+use super::operator_workloads::selector_targets_resource;
+use super::{App, SelectedPods};
+use crate::import::cluster::toml_int_or_percent;
+use crate::import::gaps::{Gap, GapSubject};
+use crate::import::kinds::Kind;
+use crate::import::naming::UniqueNames;
+use crate::import::objects::Object;
+use crate::import::selector::Selector;
+use crate::import::tables::{Origin, Table, toml_string};
+use crate::import::tree::YamlRef;
+
+const MIN_AVAILABLE: &str = "min_available";
+const MAX_UNAVAILABLE: &str = "max_unavailable";
+
+/// The `minAvailable` or `maxUnavailable` of a PodDisruptionBudget, as a key and value of a scenario.
+#[derive(Clone, Debug)]
+struct PdbLimit {
+    key: &'static str,
+    value: String,
+    origin: Origin,
+}
+
+impl PdbLimit {
+    /// Reads the limit of a PodDisruptionBudget. The error text continues a sentence that starts with "it".
+    fn of(budget: &Object<'_>) -> Result<PdbLimit, &'static str> {
+        let (key, at) = match (budget.at.get("spec.minAvailable"), budget.at.get("spec.maxUnavailable")) {
+            (Some(_), Some(_)) => {
+                return Err("sets both minAvailable and maxUnavailable, which the API server rejects");
+            }
+            (Some(at), None) => (MIN_AVAILABLE, at),
+            (None, Some(at)) => (MAX_UNAVAILABLE, at),
+            // The API server accepts this, and then allows no disruptions. Measured on Kubernetes 1.34.3.
+            (None, None) => {
+                return Ok(PdbLimit {
+                    key: MAX_UNAVAILABLE,
+                    value: "0".to_owned(),
+                    origin: Origin::Taken(budget.at.location()),
+                });
+            }
+        };
+        let value = toml_int_or_percent(at).ok_or("has no valid minAvailable or maxUnavailable")?;
+        Ok(PdbLimit { key, value, origin: Origin::Taken(at.location()) })
+    }
+
+    /// Converts a limit that covers only `selected` pods of a workload into one that allows as many evictions from the
+    /// whole workload.
+    fn widen_to_workload(self, selected: usize) -> PdbLimit {
+        match self.value.parse::<usize>() {
+            Ok(least) if self.key == MIN_AVAILABLE => PdbLimit {
+                key: MAX_UNAVAILABLE,
+                value: selected.saturating_sub(least).to_string(),
+                origin: Origin::assumed(format!(
+                    "the PodDisruptionBudget requires {least} of the {selected} pods it selects"
+                )),
+            },
+            Ok(_) | Err(_) => self,
+        }
+    }
+}
+
+/// The workloads whose pods a PodDisruptionBudget selects, by index.
+///
+/// A missing selector selects no pods. An empty one selects all pods in the namespace, except in `policy/v1beta1`.
+/// Source: kubernetes `staging/src/k8s.io/api/policy/v1/types.go`, `PodDisruptionBudgetSpec`.
+fn selected_workloads(budget: &Object<'_>, apps: &[App<'_>], labels: &LabelIndex<'_>) -> Vec<(usize, SelectedPods)> {
+    let selector = budget.at.get("spec.selector").map(Selector::from_label_selector);
+    let Some(selector) = selector.filter(|it| !(it.is_empty() && budget.api.ends_with("v1beta1"))) else {
+        return Vec::new();
+    };
+    let selection = |app: &App<'_>| {
+        let is_operated = app.object.kind == Kind::Other && app.object.namespace == budget.namespace;
+        match is_operated && selector_targets_resource(&selector, app) {
+            true => SelectedPods::All,
+            false => app.match_selector(budget.namespace, &selector),
+        }
+    };
+    let candidates = labels.candidates(budget.namespace, &selector).into_iter();
+    candidates
+        .map(|index| (index, selection(&apps[index])))
+        .filter(|(_, selection)| *selection != SelectedPods::None)
+        .collect()
+}
+
+/// Reports as not simulated a PodDisruptionBudget that misses a workload only because one of the two has no
+/// `metadata.namespace`. `kubectl apply --namespace`, Helm and kustomize would put the two objects in the same
+/// namespace.
+fn namespace_gap(budget: &Object<'_>, apps: &[App<'_>]) -> Option<Gap> {
+    let selector = budget.at.get("spec.selector").map(Selector::from_label_selector)?;
+    let has_namespace = |object: &Object<'_>| object.at.get("metadata.namespace").is_some();
+    let mut others = apps.iter().filter(|app| has_namespace(&app.object) != has_namespace(budget));
+    let app = others.find(|app| app.object.namespace != budget.namespace && selector.fits(&app.labels))?;
+    let message = format!(
+        "{} is not simulated: it would select the pods of {}, but only one of the two has a namespace",
+        budget.display_name(),
+        app.object.display_name()
+    );
+    Some(Gap::in_object(GapSubject::Field("namespace"), budget, message, "set `metadata.namespace` on both objects"))
+}
+
+/// Returns the limit to simulate for a PodDisruptionBudget, or the reason why it cannot be simulated.
+fn simulated_limit(budget: &Object<'_>, chosen: &[(usize, SelectedPods)], apps: &[App<'_>]) -> Result<PdbLimit, Gap> {
+    let gap = |field, problem: &str, fix| {
+        Gap::in_object(
+            GapSubject::Field(field),
+            budget,
+            format!("{} is not simulated: it {problem}", budget.display_name()),
+            fix,
+        )
+    };
+    let rule = PdbLimit::of(budget)
+        .map_err(|problem| gap("minAvailable", problem, "set exactly one of minAvailable and maxUnavailable"))?;
+    match chosen {
+        // An operator may relabel its pods during a drain, and a scenario cannot give part of a workload its own PDB.
+        [(index, SelectedPods::Some(count))] if budget.owner().is_none() && !apps[*index].table.has_key("pdb") => {
+            Ok(rule.widen_to_workload(*count))
+        }
+        _ if chosen.iter().all(|(_, selection)| *selection == SelectedPods::All) => Ok(rule),
+        _ => {
+            let fix = "check that the selected pods can be evicted, for example with `kubectl drain --dry-run=server`";
+            Err(gap("selector", "selects only some of a workload's pods", fix))
+        }
+    }
+}
+
+/// Sets the workloads' `pdb`, and returns the `[[budget]]` tables. A PodDisruptionBudget that is not simulated is
+/// reported in `cluster`; one that protects no pod is also passed to `warn`.
+pub(in crate::import) fn import_pdbs<'a>(
+    apps: &mut [App<'a>],
+    objects: &[Object<'a>],
+    cluster: &mut Table,
+    warn: &mut dyn FnMut(YamlRef<'_>, String),
+) -> Vec<Table> {
+    let (mut tables, labels) = (Vec::new(), LabelIndex::new(apps));
+    let mut names = UniqueNames::with_reserved(&apps.iter().map(|app| app.name.as_str()).collect::<Vec<_>>());
+    for budget in objects.iter().filter(|object| object.kind == Kind::Budget) {
+        let (chosen, spot) = (selected_workloads(budget, apps, &labels), budget.at.location());
+        if chosen.is_empty() {
+            if let Some(gap) = namespace_gap(budget, apps) {
+                cluster.gaps.push(gap);
+                continue;
+            }
+            let problem = match budget.at.get("spec.selector") {
+                None => "has no selector, so it protects no pods",
+                Some(_) => "selects no pods in the input; correct its selector, or include its workload",
+            };
+            cluster.add_unsupported("PodDisruptionBudget", format!("`{}` {problem}", budget.name), spot);
+            warn(budget.at, format!("{} {problem}", budget.display_name()));
+            continue;
+        }
+        let PdbLimit { key, value, origin } = match simulated_limit(budget, &chosen, apps) {
+            Ok(rule) => rule,
+            Err(gap) => {
+                cluster.gaps.push(gap);
+                continue;
+            }
+        };
+        let policy = budget.at.text_at("spec.unhealthyPodEvictionPolicy").filter(|policy| *policy == "AlwaysAllow");
+        match chosen.as_slice() {
+            [(only, _)] if !apps[*only].table.has_key("pdb") => {
+                let always = policy.map_or(String::new(), |policy| format!(", unhealthy_pod_eviction = \"{policy}\""));
+                apps[*only].budget = Some(*budget);
+                apps[*only].table.add_row("pdb", format!("{{ {key} = {value}{always} }}"), origin);
+            }
+            several => {
+                let mut table = Table::new("[[budget]]");
+                let list: Vec<String> = several.iter().map(|(index, _)| toml_string(&apps[*index].name)).collect();
+                table.add_from_input(
+                    "name",
+                    toml_string(&names.allocate(&[budget.name, &format!("{}-budget", budget.name)])),
+                    spot,
+                );
+                table.add_from_input("apps", format!("[{}]", list.join(", ")), spot);
+                table.add_row(key, value, origin);
+                if let Some(policy) = policy {
+                    table.add_from_input("unhealthy_pod_eviction", toml_string(policy), spot);
+                }
+                tables.push(table);
+            }
+        }
+    }
+    tables
+}
+
+/// Whether the workload has several replicas and its own PodDisruptionBudget keeps at least one replica Ready.
+pub(super) fn pdb_keeps_a_pod_ready(app: &App<'_>) -> bool {
+    let replicas = u64::from(app.replicas.value);
+    // The disruption controller rounds a percentage up.
+    let pods = |at: YamlRef<'_>| match at.text()?.strip_suffix('%') {
+        Some(percent) => Some((percent.parse::<u64>().ok()? * replicas).div_ceil(100)),
+        None => u64::try_from(at.as_int()?).ok(),
+    };
+    let keeps = |budget: Object<'_>| {
+        let bound = |path| budget.at.get(path).and_then(pods);
+        bound("spec.minAvailable") > Some(0) || bound("spec.maxUnavailable").is_some_and(|most| most < replicas)
+    };
+    replicas > 1 && app.budget.is_some_and(keeps)
+}

@@ -1,0 +1,108 @@
+//! Services and routes whose requests reach no pod in the input, so that no request to them is simulated.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::services::{PortPurpose, Service};
+use crate::import::gaps::{Gap, GapSubject};
+use crate::import::kinds::Kind;
+use crate::import::objects::{Labels, Object, labels_at};
+use crate::import::selector::Selector;
+use crate::import::tables::Table;
+
+const MISSING_PODS_FIX: &str = "add the missing manifests or, if the pods get their labels at run time, read the \
+                   cluster with --context NAME";
+
+/// Reports each Service whose requests reach no pod, once.
+#[derive(Debug)]
+pub(super) struct PodlessServiceReporter<'a> {
+    has_live_pods: bool,
+    /// The labels of Jobs, CronJobs and static or finished pods, by namespace. These serve no simulated requests.
+    other_pods: BTreeMap<&'a str, Vec<Labels<'a>>>,
+    reported: BTreeSet<(&'a str, &'a str)>,
+}
+
+/// A Service that a route refers to, and that selects no pod.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct PodlessBackend<'a> {
+    pub(super) namespace: &'a str,
+    pub(super) name: &'a str,
+    /// `None` if the Service is not in the input.
+    pub(super) object: Option<Object<'a>>,
+    /// False if the route applies only inside a service mesh, where its hosts need not be Services.
+    pub(super) is_exposed: bool,
+}
+
+impl<'a> PodlessServiceReporter<'a> {
+    pub(super) fn new(objects: &[Object<'a>]) -> PodlessServiceReporter<'a> {
+        let mut other_pods: BTreeMap<&str, Vec<Labels<'_>>> = BTreeMap::new();
+        let paths = [
+            (Kind::Job, "spec.template.metadata.labels"),
+            (Kind::CronJob, "spec.jobTemplate.spec.template.metadata.labels"),
+            (Kind::Pod, "metadata.labels"),
+        ];
+        for object in objects {
+            if let Some((_, path)) = paths.iter().find(|(kind, _)| *kind == object.kind) {
+                other_pods.entry(object.namespace).or_default().push(labels_at(object.at, path));
+            }
+        }
+        let has_live_pods = objects.iter().any(|it| it.kind == Kind::Pod && it.at.get("status.phase").is_some());
+        PodlessServiceReporter { has_live_pods, other_pods, reported: BTreeSet::new() }
+    }
+
+    /// Whether the object comes from a live export with pods. A Service without pods then had no endpoints before the
+    /// upgrade either.
+    fn is_from_export_with_pods(&self, object: &Object<'_>) -> bool {
+        self.has_live_pods && object.at.get("metadata.uid").is_some()
+    }
+
+    /// Reports a backend of an Ingress or route that reaches no pod.
+    pub(super) fn report_backend(&mut self, route: &Object<'a>, backend: PodlessBackend<'a>, cluster: &mut Table) {
+        let PodlessBackend { namespace, name, object, is_exposed } = backend;
+        let (problem, is_unknown) = match object {
+            None => ("is not in the input", !self.is_from_export_with_pods(route)),
+            Some(it) if it.at.text_at("spec.type") == Some("ExternalName") => ("is an ExternalName Service", false),
+            Some(it) if it.at.get("spec.selector").is_none() => ("has no selector", true),
+            Some(it) => ("selects no pod in the input", !self.is_from_export_with_pods(&it)),
+        };
+        if !is_unknown || !is_exposed {
+            let reason = format!("the backend Service `{name}` {problem}");
+            cluster.add_unsupported(&format!("{} {}", route.word, route.name), reason, route.at.location());
+        } else if self.reported.insert((namespace, name)) {
+            let message = format!(
+                "{} reaches no pod through Service {name}, which {problem}; its requests are not simulated",
+                route.display_name()
+            );
+            cluster.gaps.push(Gap::in_object(
+                GapSubject::NoPods { namespace, service: name },
+                route,
+                message,
+                MISSING_PODS_FIX,
+            ));
+        }
+    }
+
+    /// Reports the client-facing Services that select no pod.
+    pub(super) fn report_services(&self, services: &[Service<'a>], cluster: &mut Table) {
+        for Service { object, .. } in
+            services.iter().filter(|it| it.apps.is_empty() && it.purpose == PortPurpose::Clients)
+        {
+            let selector = Selector::from_label_map(object.at.get("spec.selector"));
+            let mut others = self.other_pods.get(object.namespace).into_iter().flatten();
+            if self.reported.contains(&(object.namespace, object.name)) || others.any(|labels| selector.fits(labels)) {
+                continue;
+            }
+            if self.is_from_export_with_pods(object) {
+                cluster.add_unsupported(
+                    &object.display_name(),
+                    "it selects no pod, so it has no endpoints",
+                    object.at.location(),
+                );
+            } else {
+                let message =
+                    format!("{} selects no pod in the input, so its requests are not simulated", object.display_name());
+                let topic = GapSubject::NoPods { namespace: object.namespace, service: object.name };
+                cluster.gaps.push(Gap::in_object(topic, object, message, MISSING_PODS_FIX));
+            }
+        }
+    }
+}

@@ -1,0 +1,41 @@
+//! Detects the cluster autoscaler from its Deployment, and reads node group size limits from its arguments. Source:
+//! kubernetes/autoscaler `cluster-autoscaler/FAQ.md`, `--nodes=MIN:MAX:GROUP`.
+
+use super::Cluster;
+use crate::import::kinds::Kind;
+use crate::import::objects::Object;
+use crate::import::tables::Table;
+use crate::import::tree::YamlRef;
+
+/// Adds the cluster autoscaler as an `[[actor]]` if the input has one and some node pool has a size range.
+pub(super) fn add_cluster_autoscaler(cluster: &mut Cluster, objects: &[Object<'_>]) {
+    let is_it = |object: &&Object<'_>| object.kind == Kind::Deployment && object.name.contains("cluster-autoscaler");
+    if let Some(object) = objects.iter().find(is_it) {
+        for container in object.at.items_at("spec.template.spec.containers") {
+            container
+                .items_at("command")
+                .chain(container.items_at("args"))
+                .for_each(|word| apply_nodes_flag(cluster, word));
+        }
+        if cluster.actors.is_empty() {
+            let mut actor = Table::new("[[actor]]");
+            actor.add_from_input("name", "\"cluster-autoscaler\"", object.at.location());
+            cluster.actors.push(actor);
+        }
+    }
+    let scales = cluster.pools.iter().any(|pool| pool.range.is_some());
+    cluster.actors.retain(|actor| scales || !actor.rows.iter().any(|row| row.value == "\"cluster-autoscaler\""));
+}
+
+fn apply_nodes_flag(cluster: &mut Cluster, word: YamlRef<'_>) {
+    let Some(given) = word.text().and_then(|text| text.strip_prefix("--nodes=")) else { return };
+    let mut parts = given.splitn(3, ':');
+    let mut number = || parts.next().and_then(|part| part.parse::<u32>().ok());
+    let (Some(least), Some(most)) = (number(), number()) else { return };
+    let group = parts.next().unwrap_or_default();
+    let alone = cluster.pools.len() == 1;
+    let pool = cluster.pools.iter_mut().find(|pool| alone || group.contains(&pool.name));
+    if let Some(pool) = pool.filter(|_| least < most) {
+        pool.range = Some((least.max(1), most, word.location()));
+    }
+}

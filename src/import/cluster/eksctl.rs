@@ -1,0 +1,120 @@
+//! Reads an eksctl ClusterConfig and its node groups. Source: eksctl `pkg/apis/eksctl.io/v1alpha5/types.go`,
+//! `defaults.go`.
+
+use super::upgrade_tools::{self, EKS_AUTO_MODE};
+use super::{Cluster, NodePool, Strategy, Taint, to_owned_pairs, toml_int_or_percent};
+use crate::import::kinds::Kind;
+use crate::import::naming::UniqueNames;
+use crate::import::objects::{Object, labels_at};
+use crate::import::tables::{Sourced, UnsupportedField, toml_string};
+use crate::import::tree::YamlRef;
+use crate::import::versions::parse_version;
+
+pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
+    let mut cluster = Cluster::default();
+    let Some(object) = objects.iter().find(|object| object.kind == Kind::Eksctl) else { return cluster };
+    let at = object.at;
+    if let Some(name) = at.get("metadata.name") {
+        cluster.name = Some(Sourced::from_input(object.name.to_owned(), name.location()));
+    }
+    if let Some(given) = at.get("metadata.version") {
+        cluster.version =
+            given.text().and_then(parse_version).map(|(version, _)| Sourced::from_input(version, given.location()));
+    }
+    let mut names = UniqueNames::with_reserved(super::nodes::RESERVED_POOL_NAMES);
+    let unmanaged = Strategy::assumed("eksctl", "the ClusterConfig lists the group under nodeGroups");
+    cluster.pools =
+        at.items_at("nodeGroups").map(|group| read_node_group(at, group, unmanaged.clone(), &mut names)).collect();
+    cluster.pools.extend(at.items_at("managedNodeGroups").map(|group| read_managed_node_group(at, group, &mut names)));
+    let is_auto = cluster.pools.is_empty() && at.is_true_at("autoModeConfig.enabled");
+    for (field, reason) in [
+        ("fargateProfiles", "each Fargate pod runs on its own node, which no upgrade strategy replaces"),
+        ("autoModeConfig", "nodes that EKS Auto Mode provisions are not included in the scenario"),
+    ] {
+        if let Some(given) = at.get(field).filter(|_| !(is_auto && field == "autoModeConfig")) {
+            cluster.lost.push(UnsupportedField {
+                field: field.to_owned(),
+                reason: reason.to_owned(),
+                spot: given.location(),
+            });
+        }
+    }
+    let without_groups = || match is_auto {
+        true => Strategy::assumed(EKS_AUTO_MODE, "the ClusterConfig enables Auto Mode"),
+        false => Strategy::assumed("eks-managed", "the input contains an eksctl ClusterConfig"),
+    };
+    cluster.strategy = Some(upgrade_tools::strategy_of_largest_pool(&cluster.pools).unwrap_or_else(without_groups));
+    cluster
+}
+
+fn read_managed_node_group(whole: YamlRef<'_>, at: YamlRef<'_>, names: &mut UniqueNames) -> NodePool {
+    let is_minimal = at.text_at("updateConfig.updateStrategy") == Some("MINIMAL");
+    let name = if is_minimal { "eks-managed-minimal" } else { "eks-managed" };
+    let tool = Strategy::assumed(name, "the ClusterConfig lists the group under managedNodeGroups");
+    let mut pool = read_node_group(whole, at, tool, names);
+    let percent =
+        |at: YamlRef<'_>| at.as_int().filter(|it| (1..=100).contains(it)).map(|it| toml_string(&format!("{it}%")));
+    match at.get("updateConfig.maxUnavailable") {
+        Some(count) => pool.add_tool_setting("max_unavailable", Some(count), toml_int_or_percent),
+        None => pool.add_tool_setting("max_unavailable", at.get("updateConfig.maxUnavailablePercentage"), percent),
+    }
+    pool
+}
+
+/// The field that puts a group on Spot Instances, if any.
+fn spot_instances(group: YamlRef<'_>) -> Option<YamlRef<'_>> {
+    let share = group.get("instancesDistribution.onDemandPercentageAboveBaseCapacity");
+    group.field("spot").filter(|at| at.as_bool() == Some(true)).or(share.filter(|at| at.as_int() != Some(100)))
+}
+
+fn read_node_group(whole: YamlRef<'_>, at: YamlRef<'_>, tool: Strategy, names: &mut UniqueNames) -> NodePool {
+    let mut pool = NodePool::from_definition(at.text_at("name").unwrap_or("workers"), at.location(), tool, names);
+    if let Some(given) = spot_instances(at) {
+        let reason = "Spot Instances can be interrupted at any time; to add such a fault, see `rollproof list faults`";
+        pool.lost.push(UnsupportedField {
+            field: "spot".to_owned(),
+            reason: reason.to_owned(),
+            spot: given.location(),
+        });
+    }
+    let size = |key: &str| at.field(key).and_then(|at| Some((u32::try_from(at.as_int()?).ok()?, at.location())));
+    pool.max_pods =
+        size("maxPodsPerNode").filter(|(most, _)| *most > 0).map(|(most, spot)| Sourced::from_input(most, spot));
+    let (least, most) = (size("minSize"), size("maxSize"));
+    let given = size("desiredCapacity").or(least).filter(|(count, _)| *count > 0);
+    pool.count = Some(given.map_or_else(
+        || Sourced::assumed(2, "eksctl defaults to 2 nodes"),
+        |(count, spot)| Sourced::from_input(count, spot),
+    ));
+    if let (Some((least, spot)), Some((most, _))) = (least, most)
+        && least < most
+    {
+        pool.range = Some((least.max(1), most, spot));
+    }
+    let zones = at.field("availabilityZones").or(at.field("subnets")).or(whole.field("availabilityZones"));
+    pool.zones = zones.map(|zones| Sourced::from_input(zones.items().count().max(1) as u32, zones.location()));
+    let first = at.items_at("instancesDistribution.instanceTypes").chain(at.items_at("instanceTypes")).next();
+    match at.field("instanceType").or(first) {
+        Some(given) => pool.set_instance_type(Some(given)),
+        None => {
+            // Source: eksctl `defaults.go`, DefaultNodeType.
+            let size = crate::import::instance_types::allocatable_size("m5.large");
+            pool.cpu = size.map(|size| {
+                Sourced::assumed(size.cpu, "eksctl's default instance type (m5.large), minus reserved resources")
+            });
+            pool.memory = size.map(|size| {
+                Sourced::assumed(size.memory, "eksctl's default instance type (m5.large), minus reserved resources")
+            });
+        }
+    }
+    let mut all = to_owned_pairs(labels_at(at, "labels").into_iter());
+    all.push(("alpha.eksctl.io/nodegroup-name".to_owned(), at.text_at("name").unwrap_or_default().to_owned()));
+    pool.labels = Some(all);
+    pool.taints = Taint::read_list(at, "taints");
+    // Before v1alpha5, `taints` was a map of `key: value:effect`.
+    for (key, value) in at.get("taints").into_iter().flat_map(YamlRef::entries) {
+        let (value, effect) = value.text().unwrap_or_default().split_once(':').unwrap_or(("", "NoSchedule"));
+        pool.taints.push(Taint { key: key.to_owned(), value: value.to_owned(), effect: effect.to_owned() });
+    }
+    pool
+}

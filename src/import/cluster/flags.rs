@@ -1,0 +1,110 @@
+//! Control-plane flags that a scenario has a key for: arguments of static pods, kubeadm `extraArgs` and kOps fields.
+
+use super::Cluster;
+use crate::import::tables::{UnsupportedField, toml_string};
+use crate::import::tree::{Location, YamlRef};
+use crate::world::spec::CONTROLLER_LIMIT_MAX;
+
+/// The name of the controller manager's container, and its keys in kubeadm and kOps configurations.
+const CONTROLLER_MANAGER_NAMES: [&str; 3] = ["kube-controller-manager", "controllerManager", "kubeControllerManager"];
+
+/// The controller manager's rate and concurrency flags. Their scenario keys have underscores in place of hyphens.
+const RATE_LIMIT_FLAGS: [&str; 8] = [
+    "kube-api-qps",
+    "kube-api-burst",
+    "concurrent-deployment-syncs",
+    "concurrent-statefulset-syncs",
+    "concurrent-daemonset-syncs",
+    "concurrent-replicaset-syncs",
+    "concurrent-job-syncs",
+    "concurrent-service-endpoint-syncs",
+];
+
+/// Each flag that takes a duration, with its scenario key and the unit of a plain number.
+const DURATION_FLAGS: [(&str, &str, &str); 11] = [
+    ("node-monitor-grace-period", "control_plane.controllers.node_monitor_grace", ""),
+    ("node-monitor-period", "control_plane.controllers.node_monitor_period", ""),
+    ("pod-eviction-timeout", "control_plane.controllers.pod_eviction_timeout", ""),
+    ("leader-elect-lease-duration", "control_plane.controllers.lease_duration", ""),
+    ("leader-elect-renew-deadline", "control_plane.controllers.renew_deadline", ""),
+    ("leader-elect-retry-period", "control_plane.controllers.retry_period", ""),
+    ("default-unreachable-toleration-seconds", "control_plane.controllers.toleration", "s"),
+    ("shutdown-delay-duration", "control_plane.api_server.shutdown_delay", ""),
+    ("heartbeat-interval", "etcd.heartbeat", "ms"),
+    ("election-timeout", "etcd.election", "ms"),
+    ("leader-election-timeout", "etcd.election", ""),
+];
+
+/// Records one flag of `component`, if the scenario has a key for it.
+fn record_flag(cluster: &mut Cluster, component: &str, name: &str, value: &str, spot: Location) {
+    // kube-scheduler has rate limit flags with the same names.
+    if CONTROLLER_MANAGER_NAMES.contains(&component) && RATE_LIMIT_FLAGS.contains(&name) {
+        record_rate_limit_flag(cluster, name, value.trim(), spot);
+    } else {
+        record_duration_flag(cluster, name, value.trim(), spot);
+    }
+}
+
+fn record_rate_limit_flag(cluster: &mut Cluster, name: &str, value: &str, spot: Location) {
+    // `--kube-api-qps` may have a fraction.
+    match value.parse::<f64>().ok().filter(|number| *number >= 1.0) {
+        Some(number) => {
+            let key = format!("control_plane.controllers.{}", name.replace('-', "_"));
+            cluster.add_setting(&key, (number as u64).min(CONTROLLER_LIMIT_MAX), spot);
+        }
+        None => {
+            let reason = "only numbers of 1 or more are supported, so the default is simulated".to_owned();
+            cluster.lost.push(UnsupportedField { field: format!("--{name}"), reason, spot });
+        }
+    }
+}
+
+fn record_duration_flag(cluster: &mut Cluster, name: &str, value: &str, spot: Location) {
+    let Some((_, key, unit)) = DURATION_FLAGS.iter().find(|(flag, ..)| *flag == name) else { return };
+    let plain = !value.is_empty() && value.bytes().all(|b| b.is_ascii_digit());
+    let written = if plain { format!("{value}{unit}") } else { value.to_owned() };
+    if crate::config::quantity::span(&written)
+        .is_ok_and(|span| !span.is_zero() || *key == "control_plane.api_server.shutdown_delay")
+    {
+        cluster.add_setting(key, toml_string(&written), spot);
+    }
+}
+
+/// Reads a container's arguments, in the forms `--name=value` and `--name value`.
+pub(super) fn read_container_args(cluster: &mut Cluster, container: YamlRef<'_>) {
+    let component = container.text_at("name").unwrap_or_default();
+    let words: Vec<YamlRef<'_>> = container.items_at("command").chain(container.items_at("args")).collect();
+    for (index, word) in words.iter().enumerate() {
+        let Some(text) = word.text().and_then(|text| text.strip_prefix("--")) else { continue };
+        let next = || words.get(index + 1).and_then(|next| next.text()).unwrap_or_default();
+        let (name, value) = text.split_once('=').unwrap_or_else(|| (text, next()));
+        record_flag(cluster, component, name, value, word.location());
+    }
+}
+
+/// Reads a component's kubeadm `extraArgs`: a map, or from v1beta4 a list of names and values.
+pub(super) fn read_extra_args(cluster: &mut Cluster, configuration: YamlRef<'_>, component: &str) {
+    let Some(args) = configuration.get(component).and_then(|at| at.field("extraArgs")) else { return };
+    for (name, value) in args.entries() {
+        record_flag(cluster, component, name, value.text().unwrap_or_default(), value.location());
+    }
+    for pair in args.items() {
+        if let (Some(name), Some(value)) = (pair.text_at("name"), pair.text_at("value")) {
+            record_flag(cluster, component, name, value, pair.location());
+        }
+    }
+}
+
+/// Reads a component's kOps fields, which are its flags in camel case.
+pub(super) fn read_kops_fields(cluster: &mut Cluster, component: &str, fields: Option<YamlRef<'_>>) {
+    for (name, value) in fields.into_iter().flat_map(YamlRef::entries) {
+        let mut flag_name = String::new();
+        for c in name.replace("API", "Api").replace("QPS", "Qps").chars() {
+            if c.is_ascii_uppercase() {
+                flag_name.push('-');
+            }
+            flag_name.push(c.to_ascii_lowercase());
+        }
+        record_flag(cluster, component, &flag_name, value.text().unwrap_or_default(), value.location());
+    }
+}

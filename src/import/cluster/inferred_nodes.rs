@@ -1,0 +1,146 @@
+//! Derives the nodes from live pods' `spec.nodeName` when the input has no Node objects.
+
+use std::collections::BTreeMap;
+
+use super::static_pods::{api_server_nodes, has_api_server, is_static_pod, pod_requests};
+use super::{Allocatable, Cluster, ControlPlaneNodes, LiveNode, NodePool, Taint, provider};
+use crate::config::taint::CONTROL_PLANE_TAINT_KEY;
+use crate::import::kinds::Kind;
+use crate::import::node_sizing::TYPICAL_NODE_SIZE;
+use crate::import::objects::Object;
+use crate::import::tables::Sourced;
+use crate::import::tree::{Location, YamlRef};
+
+/// The number of zones that the nodes are assigned to in rotation. An estimate: most regions have three.
+const ASSUMED_ZONE_COUNT: usize = 3;
+/// The number of control-plane nodes if only a static pod's manifest is known. An estimate.
+const ASSUMED_CONTROL_PLANE_NODES: u32 = 3;
+/// The kubelet's default for `maxPods`.
+const DEFAULT_MAX_PODS: u32 = 110;
+/// A node's capacity is assumed to be this multiple of the busiest node's load, so that its size blocks no drain.
+const HEADROOM_FACTOR: u32 = 2;
+
+const NO_NODES_REASON: &str = "the input has no Nodes; sized for twice the pods of the busiest node";
+
+/// A node that is known only from the pods that run on it.
+struct InferredNode<'a> {
+    name: &'a str,
+    spot: Location,
+    /// The millicores that the node's pods request. `memory` is the same in MiB.
+    cpu: u32,
+    memory: u32,
+    pods: u32,
+    /// Whether the node runs a pod that does not tolerate the control-plane taint.
+    is_untainted: bool,
+    /// Whether the node runs a DaemonSet pod. If so, the input probably names every node.
+    has_daemon: bool,
+}
+
+/// Fills in the control plane and a node pool, unless Node objects or cluster definitions have done so.
+pub(super) fn infer_nodes_from_pods(cluster: &mut Cluster, objects: &[Object<'_>]) {
+    if objects.iter().any(|object| object.kind == Kind::Node) {
+        return;
+    }
+    let api_servers = api_server_nodes(objects);
+    let (masters, workers): (Vec<_>, Vec<_>) =
+        nodes_from_pods(objects).into_iter().partition(|it| api_servers.contains(it.name));
+    if cluster.pools.is_empty() {
+        cluster.pools.extend(worker_pool(&workers));
+    }
+    if cluster.masters.is_none() && has_api_server(objects) {
+        infer_control_plane(cluster, &masters);
+    }
+}
+
+/// Returns the nodes of live pods, sorted by name. Fargate nodes are skipped: each runs one pod and is never upgraded.
+fn nodes_from_pods<'a>(objects: &[Object<'a>]) -> Vec<InferredNode<'a>> {
+    let mut hosts: BTreeMap<&str, InferredNode<'a>> = BTreeMap::new();
+    for pod in objects.iter().filter(|object| object.kind == Kind::Pod) {
+        let is_static = is_static_pod(pod);
+        let is_live = is_static || matches!(pod.at.text_at("status.phase"), Some("Running" | "Pending"));
+        let name = pod.at.text_at("spec.nodeName").filter(|name| !name.is_empty() && !name.starts_with("fargate-"));
+        let Some(name) = name.filter(|_| is_live) else { continue };
+        let spot = pod.at.get("spec.nodeName").unwrap_or(pod.at).location();
+        let empty = InferredNode { name, spot, cpu: 0, memory: 0, pods: 0, is_untainted: false, has_daemon: false };
+        let (host, (cpu, memory)) = (hosts.entry(name).or_insert(empty), pod_requests(pod));
+        host.cpu = host.cpu.saturating_add(cpu);
+        host.memory = host.memory.saturating_add(memory);
+        host.pods += 1;
+        let tolerates =
+            |at: YamlRef<'_>| at.text_at("key").is_none_or(|key| key.starts_with("node-role.kubernetes.io/"));
+        host.is_untainted |= !is_static && !pod.at.items_at("spec.tolerations").any(tolerates);
+        host.has_daemon |= pod.owner().is_some_and(|(kind, _)| kind == "DaemonSet");
+    }
+    hosts.into_values().collect()
+}
+
+/// Returns the assumed node capacity for one resource, or `None` if the default `usual` is enough.
+fn assumed_capacity(
+    hosts: &[InferredNode<'_>],
+    used: fn(&InferredNode<'_>) -> u32,
+    usual: u32,
+) -> Option<Sourced<u32>> {
+    let needed = hosts.iter().map(used).max()?.saturating_mul(HEADROOM_FACTOR);
+    (needed > usual).then(|| Sourced::assumed(needed, NO_NODES_REASON))
+}
+
+fn assumed_zone_count(hosts: &[InferredNode<'_>]) -> Sourced<u32> {
+    let reason = "the input has no Node objects with zone labels; one zone per node, up to 3";
+    Sourced::assumed(hosts.len().clamp(1, ASSUMED_ZONE_COUNT) as u32, reason)
+}
+
+fn to_live_nodes(hosts: &[InferredNode<'_>], taints: &[Taint]) -> Vec<LiveNode> {
+    let node = |(index, host): (usize, &InferredNode<'_>)| LiveNode {
+        name: host.name.to_owned(),
+        is_described: false,
+        zone: Some(format!("zone-{}", index % ASSUMED_ZONE_COUNT + 1)),
+        labels: Vec::new(),
+        taints: taints.to_vec(),
+        cpu: None,
+        memory: None,
+        max_pods: None,
+        version: None,
+        cordoned: false,
+        do_not_disrupt: false,
+        spot: host.spot,
+    };
+    hosts.iter().enumerate().map(node).collect()
+}
+
+fn worker_pool(hosts: &[InferredNode<'_>]) -> Option<NodePool> {
+    let first = hosts.first()?;
+    let is_complete = hosts.iter().any(|host| host.has_daemon);
+    let reason = "the input has no Nodes; these are the nodes that its DaemonSet pods run on";
+    Some(NodePool {
+        count: is_complete.then(|| Sourced::assumed(hosts.len() as u32, reason)),
+        zones: Some(assumed_zone_count(hosts)),
+        cpu: assumed_capacity(hosts, |host| host.cpu, TYPICAL_NODE_SIZE.0),
+        memory: assumed_capacity(hosts, |host| host.memory, TYPICAL_NODE_SIZE.1),
+        max_pods: assumed_capacity(hosts, |host| host.pods, DEFAULT_MAX_PODS),
+        tool: provider::tool_from_node_name(first.name),
+        nodes: to_live_nodes(hosts, &[]),
+        ..NodePool::new("workers", None)
+    })
+}
+
+fn infer_control_plane(cluster: &mut Cluster, hosts: &[InferredNode<'_>]) {
+    let Some(first) = hosts.first() else {
+        let count = Sourced::assumed(ASSUMED_CONTROL_PLANE_NODES, "the API server's static pod does not name its node");
+        cluster.masters = Some(ControlPlaneNodes { count, zones: None, schedulable: None });
+        return;
+    };
+    let size = |used: fn(&InferredNode<'_>) -> u32, usual: u32| {
+        assumed_capacity(hosts, used, usual)
+            .unwrap_or_else(|| Sourced::assumed(usual, "node size not found in the input"))
+    };
+    let runs_workloads = cluster.pools.is_empty() || hosts.iter().any(|host| host.is_untainted);
+    let schedulable = runs_workloads.then(|| Allocatable {
+        spot: first.spot,
+        cpu: size(|host| host.cpu, TYPICAL_NODE_SIZE.0),
+        memory: size(|host| host.memory, TYPICAL_NODE_SIZE.1),
+    });
+    let taint = (!runs_workloads).then(|| Taint::new(CONTROL_PLANE_TAINT_KEY, "NoSchedule"));
+    cluster.master_nodes = to_live_nodes(hosts, taint.as_slice());
+    let count = Sourced::from_input(hosts.len() as u32, first.spot);
+    cluster.masters = Some(ControlPlaneNodes { count, zones: Some(assumed_zone_count(hosts)), schedulable });
+}

@@ -1,0 +1,111 @@
+//! Reduces a NodePool's disruption budgets to the settings of `karpenter-drift`.
+//!
+//! Karpenter applies the smallest of the active budgets that list no reasons or list `Drifted`. Source: karpenter
+//! `pkg/apis/v1/nodepool.go`, `GetAllowedDisruptionsByReason`.
+
+use crate::base::{IntOrPercent, Span};
+use crate::config::quantity::{span, whole_percentage};
+use crate::import::tables::{Origin, Row, UnsupportedField, toml_string};
+use crate::import::tree::{Location, YamlRef};
+
+/// The default of a budget's `nodes`, and the budget of a NodePool that has none.
+const DEFAULT_NODE_BUDGET: IntOrPercent = IntOrPercent::Percent(10);
+const UNLIMITED: IntOrPercent = IntOrPercent::Percent(100);
+const DAY: Span = Span::mins(24 * 60);
+
+/// The strategy settings for one NodePool, and the disruption budgets that they cannot express.
+#[derive(Default)]
+pub(super) struct DisruptionSettings {
+    pub(super) rows: Vec<Row>,
+    pub(super) lost: Vec<UnsupportedField>,
+}
+
+/// A NodePool disruption budget that is active for part of each day.
+struct ScheduledBudget {
+    nodes: IntOrPercent,
+    /// The start of the active window, as time since midnight.
+    starts: Span,
+    lasts: Span,
+    origin: Origin,
+}
+
+/// Reads a NodePool's disruption budgets. `size` is the NodePool's node count. If the NodePool `is_split` into several
+/// node pools, each may use the whole budget, because Karpenter could take all its nodes from one pool.
+pub(super) fn read(node_pool: Option<YamlRef<'_>>, size: u32, is_split: bool) -> DisruptionSettings {
+    let mut found = DisruptionSettings::default();
+    let (mut always, mut scheduled) = (Vec::new(), None);
+    let given = node_pool.and_then(|at| at.get("spec.disruption.budgets"));
+    for budget in given.into_iter().flat_map(YamlRef::items).filter(|budget| applies_to_drift(*budget)) {
+        let Some(nodes) = budget.field("nodes").map_or(Some(DEFAULT_NODE_BUDGET), parse_int_or_percent) else {
+            found.add_ignored_budget("its `nodes` is not a count or a percentage", budget.location());
+            continue;
+        };
+        match budget.field("schedule").map(|_| parse_daily_schedule(budget, nodes)) {
+            None => always.push((nodes, Origin::Taken(budget.location()))),
+            Some(Some(daily)) if daily.lasts >= DAY => always.push((nodes, daily.origin)),
+            Some(Some(daily)) if scheduled.is_none() => scheduled = Some(daily),
+            Some(Some(_) | None) => {
+                found.add_ignored_budget("only one schedule with a fixed time of day is supported", budget.location())
+            }
+        }
+    }
+    let smallest = always.into_iter().min_by_key(|(nodes, _)| nodes.of_rounding_up(size));
+    let (nodes, origin) = smallest.unwrap_or_else(|| match (node_pool, given) {
+        (_, Some(budgets)) => (UNLIMITED, Origin::Taken(budgets.location())),
+        (Some(node_pool), None) => (DEFAULT_NODE_BUDGET, Origin::Taken(node_pool.location())),
+        (None, None) => {
+            (DEFAULT_NODE_BUDGET, Origin::assumed("Karpenter's default; the NodePool object is not in the input"))
+        }
+    });
+    let toml = |nodes: IntOrPercent| match nodes {
+        IntOrPercent::Percent(percent) if !is_split => toml_string(&format!("{percent}%")),
+        IntOrPercent::Percent(_) | IntOrPercent::Int(_) => nodes.of_rounding_up(size).to_string(),
+    };
+    found.add_row("budget", toml(nodes), origin);
+    if let Some(daily) = scheduled {
+        found.add_row("scheduled_budget", toml(daily.nodes), daily.origin.clone());
+        found.add_row("schedule", toml_string(&daily.starts.to_string()), daily.origin.clone());
+        found.add_row("duration", toml_string(&daily.lasts.to_string()), daily.origin);
+    }
+    found
+}
+
+impl DisruptionSettings {
+    fn add_row(&mut self, key: &str, value: String, origin: Origin) {
+        self.rows.push(Row { key: key.to_owned(), value, origin });
+    }
+
+    fn add_ignored_budget(&mut self, why: &str, spot: Location) {
+        let reason = format!("this NodePool disruption budget is ignored: {why}");
+        self.lost.push(UnsupportedField { field: "spec.disruption.budgets".to_owned(), reason, spot });
+    }
+}
+
+fn applies_to_drift(budget: YamlRef<'_>) -> bool {
+    let mut reasons = budget.items_at("reasons").peekable();
+    reasons.peek().is_none() || reasons.any(|reason| reason.text() == Some("Drifted"))
+}
+
+fn parse_int_or_percent(at: YamlRef<'_>) -> Option<IntOrPercent> {
+    let text = at.text()?;
+    text.parse().map(IntOrPercent::Int).ok().or_else(|| whole_percentage(text).ok())
+}
+
+/// Reads a cron schedule with a fixed time of day. A schedule for certain weekdays counts as daily if it lasts under a
+/// day.
+fn parse_daily_schedule(budget: YamlRef<'_>, nodes: IntOrPercent) -> Option<ScheduledBudget> {
+    let lasts = span(budget.text_at("duration")?).ok()?;
+    let cron = match budget.text_at("schedule")? {
+        "@daily" | "@midnight" => "0 0 * * *",
+        cron => cron,
+    };
+    let [minute, hour, "*", "*", weekdays] = cron.split_whitespace().collect::<Vec<_>>()[..] else { return None };
+    let below = |text: &str, limit: u64| text.parse::<u64>().ok().filter(|number| *number < limit);
+    let starts = Span::mins(below(hour, 24)? * 60 + below(minute, 60)?);
+    let origin = match weekdays {
+        "*" => Origin::Taken(budget.location()),
+        _ if lasts < DAY => Origin::assumed(format!("the upgrade runs on a day when schedule `{cron}` applies")),
+        _ => return None,
+    };
+    Some(ScheduledBudget { nodes, starts, lasts, origin })
+}

@@ -1,0 +1,210 @@
+//! Reads a kOps Cluster and its InstanceGroups. Source: kops `pkg/apis/kops/v1alpha2/cluster.go`, `instancegroup.go`.
+
+use std::collections::BTreeSet;
+
+use super::upgrade_tools::KARPENTER;
+use super::{Cluster, ControlPlaneNodes, NodePool, Strategy, Taint, flags, to_owned_pairs, toml_int_or_percent};
+use crate::import::kinds::Kind;
+use crate::import::naming::UniqueNames;
+use crate::import::objects::{Object, labels_at};
+use crate::import::tables::{Origin, Row, Sourced, Table, UnsupportedField, toml_string};
+use crate::import::tree::{Location, YamlRef};
+use crate::import::versions::parse_version;
+
+/// The node label that names an instance group.
+const INSTANCE_GROUP_LABEL: &str = "kops.k8s.io/instancegroup";
+
+pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
+    let mut cluster = Cluster::default();
+    let groups: Vec<&Object<'_>> = objects.iter().filter(|object| object.kind == Kind::KopsGroup).collect();
+    let definition = objects.iter().find(|object| object.kind == Kind::KopsCluster);
+    if let Some(object) = definition {
+        read_cluster_spec(&mut cluster, object);
+    }
+    if definition.is_none() && groups.is_empty() {
+        let is_kops_node = |object: &Object<'_>| {
+            object.kind == Kind::Node && object.labels().iter().any(|(key, _)| *key == INSTANCE_GROUP_LABEL)
+        };
+        if objects.iter().any(is_kops_node) {
+            let tool = Strategy::assumed("kops", "the nodes have kOps instance group labels");
+            cluster.strategy =
+                Some(Strategy { rows: zero_surge_outside_aws(None, objects).into_iter().collect(), ..tool });
+        }
+        return cluster;
+    }
+    let tool = Strategy::assumed(strategy_for_version(&cluster), "the input contains a kOps Cluster or InstanceGroup");
+    let mut masters: Vec<&Object<'_>> = Vec::new();
+    let mut names = UniqueNames::with_reserved(super::nodes::RESERVED_POOL_NAMES);
+    for group in groups {
+        match group.at.text_at("spec.role") {
+            Some("Master" | "ControlPlane") => masters.push(group),
+            Some("Bastion") => {}
+            Some("APIServer") => add_unsupported(
+                &mut cluster,
+                "role: APIServer",
+                "dedicated API server nodes are not supported",
+                group.at.location(),
+            ),
+            Some(_) | None => cluster.pools.push(read_instance_group(group, &tool, &mut names)),
+        }
+    }
+    cluster.masters = control_plane_nodes(&masters).or(cluster.masters);
+    cluster.strategy =
+        Some(Strategy { rows: rolling_update_defaults(&mut cluster, &tool, definition, objects), ..tool });
+    cluster
+}
+
+fn add_unsupported(cluster: &mut Cluster, field: &str, reason: &str, spot: Location) {
+    cluster.lost.push(UnsupportedField { field: field.to_owned(), reason: reason.to_owned(), spot });
+}
+
+fn read_cluster_spec(cluster: &mut Cluster, object: &Object<'_>) {
+    let at = object.at;
+    cluster.name = Some(Sourced::from_input(object.name.to_owned(), at.get("metadata.name").unwrap_or(at).location()));
+    if let Some(given) = at.get("spec.kubernetesVersion") {
+        cluster.version =
+            given.text().and_then(parse_version).map(|(version, _)| Sourced::from_input(version, given.location()));
+    }
+    let main = at.items_at("spec.etcdClusters").find(|etcd| etcd.text_at("name") == Some("main"));
+    if let Some(etcd) = main {
+        let members = etcd.items_at("etcdMembers").count() as u32;
+        let count = Sourced::from_input(members.clamp(1, 9), etcd.location());
+        cluster.masters = Some(ControlPlaneNodes { count, zones: None, schedulable: None });
+        if let Some((found, spot)) =
+            etcd.get("version").and_then(|at| Some((parse_version(at.text()?)?.0, at.location())))
+        {
+            cluster.add_setting("etcd.version.from", toml_string(&found.to_string()), spot);
+        }
+        flags::read_kops_fields(cluster, "etcd", Some(etcd));
+    }
+    let balancer = at.get("spec.api.loadBalancer");
+    let preset = match balancer {
+        Some(balancer) if balancer.text_at("class") == Some("Network") => "\"nlb\"",
+        Some(_) => "\"elb-classic\"",
+        // Without a load balancer, clients find the control-plane nodes through DNS.
+        None => "\"none\"",
+    };
+    cluster.add_setting("control_plane.load_balancer", preset, balancer.or(at.get("spec")).unwrap_or(at).location());
+    for component in ["kubeControllerManager", "kubeAPIServer"] {
+        flags::read_kops_fields(cluster, component, at.get("spec").and_then(|spec| spec.field(component)));
+    }
+    if at.is_true_at("spec.clusterAutoscaler.enabled") {
+        let mut actor = Table::new("[[actor]]");
+        let spot = at.get("spec.clusterAutoscaler").map_or(at.location(), YamlRef::location);
+        actor.add_from_input("name", "\"cluster-autoscaler\"", spot);
+        cluster.actors.push(actor);
+    }
+}
+
+/// Returns an InstanceGroup's zones, or else its subnets, because on AWS each subnet is in one zone.
+fn instance_group_zones(at: YamlRef<'_>) -> BTreeSet<&str> {
+    let named: BTreeSet<&str> = at.items_at("spec.zones").filter_map(YamlRef::text).collect();
+    if named.is_empty() { at.items_at("spec.subnets").filter_map(YamlRef::text).collect() } else { named }
+}
+
+fn control_plane_nodes(groups: &[&Object<'_>]) -> Option<ControlPlaneNodes> {
+    let first = groups.first()?;
+    let count: u64 = groups.iter().map(|group| group.at.u64_at("spec.minSize").unwrap_or(1)).sum();
+    let zones: BTreeSet<&str> = groups.iter().flat_map(|group| instance_group_zones(group.at)).collect();
+    Some(ControlPlaneNodes {
+        count: Sourced::from_input(count.clamp(1, 9) as u32, first.at.location()),
+        zones: (!zones.is_empty()).then(|| Sourced::from_input(zones.len().min(9) as u32, first.at.location())),
+        schedulable: None,
+    })
+}
+
+fn read_instance_group(group: &Object<'_>, tool: &Strategy, names: &mut UniqueNames) -> NodePool {
+    let at = group.at;
+    let mut pool = NodePool::from_definition(group.name, at.location(), tool.clone(), names);
+    read_rolling_update(&mut pool, at);
+    if at.text_at("spec.manager") == Some("Karpenter") {
+        pool.tool = Some(Strategy::assumed(KARPENTER, "the instance group is managed by Karpenter"));
+    }
+    let size = |key: &str| at.get(key).and_then(|at| Some((u32::try_from(at.as_int()?).ok()?, at.location())));
+    let (least, most) = (size("spec.minSize"), size("spec.maxSize"));
+    pool.count = match least {
+        _ if at.text_at("spec.manager") == Some("Karpenter") => None,
+        Some((least, spot)) if least > 0 => Some(Sourced::from_input(least, spot)),
+        Some((_, spot)) => {
+            most.filter(|(most, _)| *most > 0).map(|_| Sourced { value: 1, origin: Origin::Taken(spot) })
+        }
+        None => Some(Sourced::assumed(2, "kOps defaults to 2 nodes")),
+    };
+    if let (Some((least, spot)), Some((most, _))) = (least, most)
+        && least < most
+    {
+        pool.range = Some((least.max(1), most, spot));
+    }
+    let given = at.get("spec.zones").or(at.get("spec.subnets"));
+    pool.zones = given.map(|given| Sourced::from_input(instance_group_zones(at).len().max(1) as u32, given.location()));
+    pool.set_instance_type(at.get("spec.machineType"));
+    let mut all = to_owned_pairs(labels_at(at, "spec.nodeLabels").into_iter());
+    all.push((INSTANCE_GROUP_LABEL.to_owned(), group.name.to_owned()));
+    pool.labels = Some(all);
+    pool.taints = Taint::read_list(at, "spec.taints");
+    let mut lose = |field: &str, reason: &str| {
+        if let Some(at) = at.get(field) {
+            pool.lost.push(UnsupportedField {
+                field: field.to_owned(),
+                reason: reason.to_owned(),
+                spot: at.location(),
+            });
+        }
+    };
+    lose("spec.warmPool", "instances from a warm pool start faster than the simulated ones");
+    lose(
+        "spec.mixedInstancesPolicy",
+        "Spot Instances can be interrupted at any time; to add such a fault, see `rollproof list faults`",
+    );
+    pool
+}
+
+/// The strategy for the kOps releases that support the cluster's version.
+fn strategy_for_version(cluster: &Cluster) -> &'static str {
+    match cluster.version.as_ref().map(|known| known.value) {
+        Some(version) if !version.at_least(1, 13) => "kops-2018",
+        Some(version) if !version.at_least(1, 16) => "kops-1.15",
+        Some(_) | None => "kops",
+    }
+}
+
+/// Reads `spec.rollingUpdate` of a Cluster or an InstanceGroup. The strategies for older kOps releases ignore it.
+fn read_rolling_update(pool: &mut NodePool, at: YamlRef<'_>) {
+    let Some(rolling) = at.get("spec.rollingUpdate").filter(|_| pool.tool_name() == Some("kops")) else { return };
+    pool.add_tool_setting("max_surge", rolling.field("maxSurge"), toml_int_or_percent);
+    pool.add_tool_setting("max_unavailable", rolling.field("maxUnavailable"), toml_int_or_percent);
+    pool.add_tool_setting("drain_and_terminate", rolling.field("drainAndTerminate"), |at| {
+        at.as_bool().map(|flag| flag.to_string())
+    });
+}
+
+/// Returns the rolling update defaults for all instance groups. kOps surges by default only on AWS. Source: kops
+/// `pkg/instancegroups/settings.go`, `resolveSettings`.
+fn rolling_update_defaults(
+    cluster: &mut Cluster,
+    tool: &Strategy,
+    definition: Option<&Object<'_>>,
+    objects: &[Object<'_>],
+) -> Vec<Row> {
+    let mut defaults = NodePool { tool: Some(tool.clone()), ..NodePool::new("", None) };
+    if let Some(object) = definition {
+        read_rolling_update(&mut defaults, object.at);
+    }
+    cluster.lost.append(&mut defaults.lost);
+    let mut rows = defaults.tool.map_or_else(Vec::new, |tool| tool.rows);
+    if !rows.iter().any(|row| row.key == "max_surge") {
+        rows.extend(zero_surge_outside_aws(definition, objects).filter(|_| tool.name.value == "kops"));
+    }
+    rows
+}
+
+/// Returns the scenario line `max_surge = 0` if the Cluster, or else a Node, names a cloud other than AWS.
+fn zero_surge_outside_aws(definition: Option<&Object<'_>>, objects: &[Object<'_>]) -> Option<Row> {
+    let of_node =
+        || objects.iter().filter(|object| object.kind == Kind::Node).find_map(|node| node.at.get("spec.providerID"));
+    let at = definition.and_then(|object| object.at.get("spec.cloudProvider")).or_else(of_node)?;
+    // From v1alpha3 the field is a map with one key.
+    let cloud = at.text().or_else(|| at.entries().next().map(|(name, _)| name))?;
+    let row = Row { key: "max_surge".to_owned(), value: "0".to_owned(), origin: Origin::Taken(at.location()) };
+    (!cloud.starts_with("aws")).then_some(row)
+}

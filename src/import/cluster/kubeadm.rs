@@ -1,0 +1,39 @@
+//! Reads kubeadm's ClusterConfiguration. Source: kubernetes `cmd/kubeadm/app/apis/kubeadm/v1beta4/types.go`.
+
+use super::{Cluster, Strategy, flags};
+use crate::import::kinds::Kind;
+use crate::import::objects::Object;
+use crate::import::tables::{Sourced, UnsupportedField};
+use crate::import::tree::YamlRef;
+use crate::import::versions::parse_version;
+
+pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
+    let mut cluster = Cluster::default();
+    for object in objects.iter().filter(|object| object.kind == Kind::Kubeadm) {
+        let at = object.at;
+        if let Some(given) = at.get("kubernetesVersion") {
+            cluster.version =
+                given.text().and_then(parse_version).map(|(version, _)| Sourced::from_input(version, given.location()));
+        }
+        if let Some(given) = at.get("clusterName") {
+            cluster.name = given.text().map(|name| Sourced::from_input(name.to_owned(), given.location()));
+        }
+        for component in ["controllerManager", "apiServer", "etcd.local"] {
+            flags::read_extra_args(&mut cluster, at, component);
+        }
+        if let Some(external) = at.get("etcd.external") {
+            let reason =
+                "external etcd is not supported; the simulated etcd runs on the control-plane nodes".to_owned();
+            cluster.lost.push(UnsupportedField {
+                field: "etcd.external".to_owned(),
+                reason,
+                spot: external.location(),
+            });
+        }
+        let is_whole = at.get("kubernetesVersion").or(at.get("networking")).map(YamlRef::location).is_some();
+        if is_whole {
+            cluster.strategy = Some(Strategy::assumed("kubeadm", "the input contains a kubeadm configuration"));
+        }
+    }
+    cluster
+}

@@ -1,0 +1,275 @@
+//! Derives the cluster's version, control plane and node pools from the input. Live static pods and Nodes take
+//! precedence over cluster definitions, such as those of kOps, Cluster API and eksctl.
+
+mod autoscaler;
+mod cluster_api;
+mod eksctl;
+mod flags;
+mod inferred_nodes;
+mod karpenter;
+mod karpenter_budgets;
+mod kind;
+mod kops;
+mod kubeadm;
+mod nodes;
+mod provider;
+mod static_pods;
+mod upgrade_tools;
+
+pub(super) use karpenter::apply_node_pool_settings as karpenter_settings;
+pub(super) use nodes::LiveNode;
+pub(super) use static_pods::is_static_pod;
+pub(super) use upgrade_tools::are_related_strategies;
+
+use super::gaps::Gap;
+use super::instance_types::allocatable_size;
+use super::naming::UniqueNames;
+use super::objects::Object;
+use super::tables::{Row, Sourced, Table, UnsupportedField, toml_string};
+use super::tree::{Location, YamlRef};
+use crate::base::Version;
+pub(super) use crate::config::taint::Taint;
+
+/// The cluster as the input describes it. Each field comes from the most authoritative source that has it.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Cluster {
+    pub(super) name: Option<Sourced<String>>,
+    pub(super) version: Option<Sourced<Version>>,
+    pub(super) masters: Option<ControlPlaneNodes>,
+    /// The control-plane Nodes in the input.
+    pub(super) master_nodes: Vec<LiveNode>,
+    pub(super) pools: Vec<NodePool>,
+    pub(super) strategy: Option<Strategy>,
+    /// Additional TOML lines of `[cluster]`, with dotted keys for its subtables.
+    pub(super) settings: Vec<Row>,
+    pub(super) lost: Vec<UnsupportedField>,
+    /// The `[[actor]]` tables, such as the one for the cluster autoscaler.
+    pub(super) actors: Vec<Table>,
+}
+
+/// The number, zones and schedulability of the control-plane nodes.
+#[derive(Clone, Debug)]
+pub(super) struct ControlPlaneNodes {
+    pub(super) count: Sourced<u32>,
+    pub(super) zones: Option<Sourced<u32>>,
+    /// `None` if the control-plane nodes run no workloads.
+    pub(super) schedulable: Option<Allocatable>,
+}
+
+/// The allocatable resources of a control-plane node that runs workloads.
+#[derive(Clone, Debug)]
+pub(super) struct Allocatable {
+    /// The location in the input that shows that the node runs workloads.
+    pub(super) spot: Location,
+    /// Allocatable CPU in millicores.
+    pub(super) cpu: Sourced<u32>,
+    /// Allocatable memory in MiB.
+    pub(super) memory: Sourced<u32>,
+}
+
+/// A pool of worker nodes.
+#[derive(Clone, Debug)]
+pub(super) struct NodePool {
+    pub(super) name: String,
+    /// The location of the object that the pool was derived from. `None` for an assumed pool.
+    pub(super) named: Option<Location>,
+    /// The provider's name for the node group, used to match live nodes with their definition.
+    pub(super) group: Option<String>,
+    /// The pool's upgrade tool, with the settings that the input gives for this pool.
+    pub(super) tool: Option<Strategy>,
+    /// Additional TOML lines of the pool's `[[node_pool]]` table.
+    pub(super) rows: Vec<Row>,
+    /// The node count. If `None`, it is estimated from the pods' requests.
+    pub(super) count: Option<Sourced<u32>>,
+    pub(super) zones: Option<Sourced<u32>>,
+    /// Allocatable millicores per node. If `None`, nodes are sized to fit the largest pods.
+    pub(super) cpu: Option<Sourced<u32>>,
+    pub(super) memory: Option<Sourced<u32>>,
+    pub(super) max_pods: Option<Sourced<u32>>,
+    /// The minimum and maximum node count for autoscaling, and their location in the input.
+    pub(super) range: Option<(u32, u32, Location)>,
+    /// The labels that all the pool's nodes share, or `None` if they are unknown.
+    pub(super) labels: Option<Vec<(String, String)>>,
+    pub(super) taints: Vec<Taint>,
+    /// The pool's nodes that the input names.
+    pub(super) nodes: Vec<LiveNode>,
+    /// The location of a Node, if all the pool's nodes are labeled as excluded from external load balancers.
+    pub(super) unbalanced: Option<Location>,
+    pub(super) lost: Vec<UnsupportedField>,
+    pub(super) gaps: Vec<Gap>,
+}
+
+/// An upgrade tool, with the settings that the input gives.
+#[derive(Clone, Debug)]
+pub(super) struct Strategy {
+    pub(super) name: Sourced<&'static str>,
+    pub(super) rows: Vec<Row>,
+}
+
+impl Strategy {
+    fn assumed(name: &'static str, reason: &str) -> Strategy {
+        Strategy { name: Sourced::assumed(name, reason), rows: Vec::new() }
+    }
+}
+
+impl NodePool {
+    /// Lists a setting as not simulated, and as a gap that prevents a HOLDS verdict because it could hide a stalled or
+    /// harmful upgrade.
+    pub(super) fn add_unsupported_gap(&mut self, lost: UnsupportedField, fix: &str) {
+        self.gaps.push(Gap::in_node_pool(&self.name, &lost, fix));
+        self.lost.push(lost);
+    }
+
+    pub(super) fn new(name: &str, named: Option<Location>) -> NodePool {
+        NodePool {
+            name: name.to_owned(),
+            named,
+            group: None,
+            tool: None,
+            rows: Vec::new(),
+            count: None,
+            zones: None,
+            cpu: None,
+            memory: None,
+            max_pods: None,
+            range: None,
+            labels: None,
+            taints: Vec::new(),
+            nodes: Vec::new(),
+            unbalanced: None,
+            lost: Vec::new(),
+            gaps: Vec::new(),
+        }
+    }
+
+    /// Creates a node pool from the definition of the node group named `group`.
+    fn from_definition(group: &str, spot: Location, tool: Strategy, names: &mut UniqueNames) -> NodePool {
+        NodePool {
+            group: Some(group.to_owned()),
+            tool: Some(tool),
+            ..NodePool::new(&names.allocate(&[group]), Some(spot))
+        }
+    }
+
+    /// Sets the pool's CPU and memory from the name of the instance type at `at`.
+    fn set_instance_type(&mut self, at: Option<YamlRef<'_>>) {
+        let Some((at, name)) = at.and_then(|at| Some((at, at.text()?))) else { return };
+        match allocatable_size(name) {
+            Some(size) => {
+                let reason = format!("based on instance type {name}, minus reserved resources");
+                self.cpu = Some(Sourced::assumed(size.cpu, reason.clone()));
+                self.memory = Some(Sourced::assumed(size.memory, reason));
+            }
+            None => self.lost.push(UnsupportedField {
+                field: "instance type".to_owned(),
+                reason: "cannot derive CPU and memory from the type's name; set `cpu` and `memory` for this node pool"
+                    .to_owned(),
+                spot: at.location(),
+            }),
+        }
+    }
+
+    /// Whether the pool has a taint that blocks pods without a matching toleration.
+    pub(super) fn is_tainted(&self) -> bool {
+        self.taints.iter().any(Taint::blocks_scheduling)
+    }
+}
+
+impl Taint {
+    /// Reads the list of taints at a dotted path.
+    pub(super) fn read_list<'a>(at: YamlRef<'a>, path: &str) -> Vec<Taint> {
+        let text = |taint: YamlRef<'_>, key: &str| taint.text_at(key).unwrap_or_default().to_owned();
+        let taint = |at: YamlRef<'a>| match at.text() {
+            // The string form `key=value:effect`, which kOps and the kubelet use.
+            Some(written) => {
+                let (rest, effect) = written.rsplit_once(':').unwrap_or((written, "NoSchedule"));
+                let (key, value) = rest.split_once('=').unwrap_or((rest, ""));
+                Taint { key: key.to_owned(), value: value.to_owned(), effect: effect.to_owned() }
+            }
+            None => Taint { key: text(at, "key"), value: text(at, "value"), effect: text(at, "effect") },
+        };
+        at.items_at(path).map(taint).collect()
+    }
+}
+
+/// Reads the cluster's description from all sources in the input and merges them.
+pub(super) fn read_cluster(objects: &[Object<'_>]) -> Cluster {
+    let sources = [
+        static_pods::read(objects),
+        nodes::read(objects),
+        kops::read(objects),
+        cluster_api::read(objects),
+        eksctl::read(objects),
+        kind::read(objects),
+        kubeadm::read(objects),
+    ];
+    let mut cluster = sources.into_iter().fold(Cluster::default(), Cluster::merge);
+    karpenter::add_pools(&mut cluster, objects);
+    inferred_nodes::infer_nodes_from_pods(&mut cluster, objects);
+    cluster.strategy = cluster.strategy.or_else(|| upgrade_tools::strategy_of_largest_pool(&cluster.pools));
+    if !cluster.master_nodes.is_empty() || static_pods::has_api_server(objects) {
+        upgrade_tools::drop_managed_strategies(&mut cluster);
+    }
+    autoscaler::add_cluster_autoscaler(&mut cluster, objects);
+    cluster
+}
+
+impl Cluster {
+    /// Fills in the missing values from `other`, a less authoritative source.
+    fn merge(mut self, other: Cluster) -> Cluster {
+        self.name = self.name.or(other.name);
+        self.version = self.version.or(other.version);
+        self.masters = self.masters.or(other.masters);
+        self.master_nodes.extend(other.master_nodes);
+        // Live nodes determine which pools exist. A cluster definition then adds only how they are upgraded.
+        let known = self
+            .strategy
+            .take()
+            .or_else(|| other.strategy.as_ref().and(upgrade_tools::strategy_of_largest_pool(&self.pools)));
+        self.strategy = match (known, other.strategy) {
+            (Some(known), Some(found)) if upgrade_tools::are_related_strategies(known.name.value, found.name.value) => {
+                Some(found)
+            }
+            (Some(known), Some(found)) if known.name.value == upgrade_tools::KARPENTER => Some(found),
+            (known, found) => known.or(found),
+        };
+        if self.pools.is_empty() {
+            self.pools = other.pools;
+        } else {
+            upgrade_tools::apply_pool_definitions(&mut self, &other.pools);
+        }
+        for row in other.settings {
+            if !self.settings.iter().any(|known| known.key == row.key) {
+                self.settings.push(row);
+            }
+        }
+        self.lost.extend(other.lost);
+        self.actors.extend(other.actors);
+        self
+    }
+
+    fn add_setting(&mut self, key: &str, value: impl std::fmt::Display, spot: Location) {
+        self.settings.push(Row {
+            key: key.to_owned(),
+            value: value.to_string(),
+            origin: super::tables::Origin::Taken(spot),
+        });
+    }
+}
+
+/// Formats a non-negative integer or a percentage up to 100% as TOML.
+pub(super) fn toml_int_or_percent(at: YamlRef<'_>) -> Option<String> {
+    let text = at.text()?;
+    match at.as_int() {
+        Some(count) => u32::try_from(count).ok().map(|count| count.to_string()),
+        None => text
+            .strip_suffix('%')
+            .filter(|share| share.parse::<u8>().is_ok_and(|share| share <= 100))
+            .map(|_| toml_string(text)),
+    }
+}
+
+/// Converts borrowed label pairs to owned strings.
+fn to_owned_pairs(all: impl Iterator<Item = (impl AsRef<str>, impl AsRef<str>)>) -> Vec<(String, String)> {
+    all.map(|(key, value)| (key.as_ref().to_owned(), value.as_ref().to_owned())).collect()
+}

@@ -1,0 +1,287 @@
+//! Groups Node objects into the control plane and node pools.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::static_pods::{api_server_nodes, pod_requests};
+use super::{Allocatable, Cluster, ControlPlaneNodes, NodePool, Taint, is_static_pod, provider, to_owned_pairs};
+use crate::base::Version;
+use crate::config::selector::{HOSTNAME_LABEL, NODE_NAME_FIELD};
+use crate::import::apps::placement::node_selector_terms;
+use crate::import::kinds::Kind;
+use crate::import::naming::UniqueNames;
+use crate::import::objects::{Labels, Object};
+use crate::import::quantity::cpu_and_memory;
+use crate::import::tables::Sourced;
+use crate::import::tree::{Location, YamlRef};
+use crate::import::versions::parse_version;
+
+/// Labels that mark a control-plane node.
+const CONTROL_PLANE_LABELS: [&str; 4] = [
+    "node-role.kubernetes.io/control-plane",
+    "node-role.kubernetes.io/master",
+    "node-role.kubernetes.io/controlplane",
+    "node.kubernetes.io/microk8s-controlplane",
+];
+
+/// A node that the input names.
+#[derive(Clone, Debug)]
+pub(in crate::import) struct LiveNode {
+    pub(in crate::import) name: String,
+    /// Whether the Node object is in the input. Otherwise only the node's name is known.
+    pub(in crate::import) is_described: bool,
+    pub(in crate::import) zone: Option<String>,
+    pub(in crate::import) labels: Vec<(String, String)>,
+    pub(in crate::import) taints: Vec<Taint>,
+    /// Allocatable millicores. Like `memory` (MiB) and `max_pods`, it excludes what static pods use.
+    pub(in crate::import) cpu: Option<u32>,
+    pub(in crate::import) memory: Option<u32>,
+    pub(in crate::import) max_pods: Option<u32>,
+    pub(in crate::import) version: Option<Version>,
+    pub(in crate::import) cordoned: bool,
+    /// Whether the Node has the annotation `karpenter.sh/do-not-disrupt`.
+    pub(in crate::import) do_not_disrupt: bool,
+    pub(in crate::import) spot: Location,
+}
+
+/// The taint that mirrors `spec.unschedulable`.
+const CORDON_TAINT: &str = "node.kubernetes.io/unschedulable";
+
+/// The taints of a node whose Ready condition is False or Unknown.
+const NOT_READY_TAINTS: [&str; 2] = ["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"];
+
+/// A Node object with its parsed labels and taints.
+struct NodeObject<'a> {
+    labels: Labels<'a>,
+    taints: Vec<Taint>,
+    /// The millicores and MiB that each of the node's static pods requests.
+    static_pods: Vec<(u32, u32)>,
+    object: Object<'a>,
+}
+
+impl<'a> NodeObject<'a> {
+    fn label(&self, key: &str) -> Option<&'a str> {
+        self.labels.iter().find(|(name, _)| *name == key).map(|(_, value)| *value)
+    }
+    fn is_control_plane(&self) -> bool {
+        CONTROL_PLANE_LABELS.iter().any(|role| self.label(role).is_some())
+            || self.label("kubernetes.io/role") == Some("master")
+    }
+    fn zone(&self) -> Option<&'a str> {
+        self.label("topology.kubernetes.io/zone").or_else(|| self.label("failure-domain.beta.kubernetes.io/zone"))
+    }
+    fn instance_type(&self) -> Option<&'a str> {
+        self.label("node.kubernetes.io/instance-type").or_else(|| self.label("beta.kubernetes.io/instance-type"))
+    }
+    fn location(&self) -> Location {
+        self.object.at.location()
+    }
+    /// Returns the node's allocatable millicores and MiB, minus the requests of its static pods.
+    fn allocatable(&self) -> (Option<u32>, Option<u32>) {
+        let at = |path: &str| cpu_and_memory(self.object.at.get(path));
+        let (allocatable, capacity) = (at("status.allocatable"), at("status.capacity"));
+        let less = |all: Option<u32>, used: fn(&(u32, u32)) -> u32| {
+            all.map(|all| self.static_pods.iter().map(used).fold(all, u32::saturating_sub).max(1))
+        };
+        (less(allocatable.0.or(capacity.0), |pod| pod.0), less(allocatable.1.or(capacity.1), |pod| pod.1))
+    }
+    fn max_pods(&self) -> Option<u32> {
+        let most = u32::try_from(self.object.at.u64_at("status.allocatable.pods")?).ok().filter(|most| *most > 0)?;
+        Some(most.saturating_sub(self.static_pods.len() as u32).max(1))
+    }
+    fn to_live_node(&self) -> LiveNode {
+        let (cpu, memory) = self.allocatable();
+        LiveNode {
+            name: self.object.name.to_owned(),
+            is_described: true,
+            zone: self.zone().map(str::to_owned),
+            labels: to_owned_pairs(self.labels.iter().copied()),
+            taints: self.taints.iter().filter(|taint| taint.key != CORDON_TAINT).cloned().collect(),
+            cpu,
+            memory,
+            max_pods: self.max_pods(),
+            version: kubelet_version(self).map(|known| known.value),
+            cordoned: self.object.at.is_true_at("spec.unschedulable"),
+            do_not_disrupt: self.object.annotation("karpenter.sh/do-not-disrupt") == Some("true"),
+            spot: self.location(),
+        }
+    }
+}
+
+pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
+    // Skip Fargate nodes: each runs one pod, and no upgrade tool replaces it.
+    let fargate = ("eks.amazonaws.com/compute-type", "fargate");
+    let is_machine = |object: &&Object<'_>| object.kind == Kind::Node && !object.labels().contains(&fargate);
+    let mut static_pods = static_pod_requests(objects);
+    let nodes: Vec<NodeObject<'_>> = objects
+        .iter()
+        .filter(is_machine)
+        .map(|object| NodeObject {
+            labels: object.labels(),
+            taints: node_taints(object),
+            static_pods: static_pods.remove(object.name).unwrap_or_default(),
+            object: *object,
+        })
+        .collect();
+    let api_servers = api_server_nodes(objects);
+    let is_master = |node: &NodeObject<'_>| node.is_control_plane() || api_servers.contains(node.object.name);
+    let (masters, workers): (Vec<NodeObject<'_>>, Vec<NodeObject<'_>>) = nodes.into_iter().partition(is_master);
+    let mut cluster = Cluster {
+        masters: control_plane_nodes(&masters),
+        pools: group_into_pools(&workers, &selected_label_keys(objects)),
+        ..Cluster::default()
+    };
+    cluster.master_nodes = masters.iter().map(NodeObject::to_live_node).collect();
+    let all = || masters.iter().chain(&workers);
+    cluster.version = all().filter_map(kubelet_version).max_by_key(|known| known.value);
+    cluster.strategy = masters.iter().find_map(|node| provider::detect_upgrade_tool(&node.object));
+    cluster
+}
+
+/// A Node's taints, including the one that the node lifecycle controller gives to a node that is not Ready.
+fn node_taints(node: &Object<'_>) -> Vec<Taint> {
+    let mut taints = Taint::read_list(node.at, "spec.taints");
+    let is_not_ready = |at: YamlRef<'_>| at.text_at("type") == Some("Ready") && at.text_at("status") != Some("True");
+    if node.at.items_at("status.conditions").any(is_not_ready)
+        && !taints.iter().any(|it| NOT_READY_TAINTS.contains(&&*it.key))
+    {
+        taints.push(Taint::new(NOT_READY_TAINTS[0], "NoSchedule"));
+    }
+    taints
+}
+
+fn kubelet_version(node: &NodeObject<'_>) -> Option<Sourced<Version>> {
+    let at = node.object.at.get("status.nodeInfo.kubeletVersion")?;
+    Some(Sourced::from_input(parse_version(at.text()?)?.0, at.location()))
+}
+
+/// The millicores and MiB that each static pod requests, by node name.
+fn static_pod_requests<'a>(objects: &[Object<'a>]) -> BTreeMap<&'a str, Vec<(u32, u32)>> {
+    let mut by_node: BTreeMap<&str, Vec<(u32, u32)>> = BTreeMap::new();
+    for pod in objects.iter().filter(|object| object.kind == Kind::Pod && is_static_pod(object)) {
+        by_node.entry(pod.at.text_at("spec.nodeName").unwrap_or_default()).or_default().push(pod_requests(pod));
+    }
+    by_node
+}
+
+/// The node labels that some pod selects, other than those for a node's name and zone.
+fn selected_label_keys(objects: &[Object<'_>]) -> BTreeSet<String> {
+    let pods = objects.iter().filter_map(|object| match object.kind {
+        Kind::Pod => object.at.field("spec"),
+        _ => object.at.get("spec.template.spec"),
+    });
+    let mut keys = BTreeSet::new();
+    pods.flat_map(node_selector_terms).for_each(|term| keys.extend(term.keys().map(str::to_owned)));
+    keys.retain(|key| key != HOSTNAME_LABEL && key != NODE_NAME_FIELD && !key.ends_with("/zone"));
+    keys
+}
+
+fn control_plane_nodes(nodes: &[NodeObject<'_>]) -> Option<ControlPlaneNodes> {
+    let first = nodes.first()?;
+    // Before taints existed, control-plane nodes were permanently cordoned instead.
+    let is_open = |node: &&NodeObject<'_>| {
+        !node.taints.iter().any(Taint::blocks_scheduling) && !node.object.at.is_true_at("spec.unschedulable")
+    };
+    let open = nodes.iter().find(is_open);
+    let room = nodes.iter().map(NodeObject::allocatable).fold((None, None), min_resources);
+    Some(ControlPlaneNodes {
+        count: Sourced::from_input(nodes.len() as u32, first.location()),
+        zones: Some(zone_count(nodes)),
+        schedulable: open.and_then(|node| {
+            let spot = node.location();
+            Some(Allocatable {
+                spot,
+                cpu: Sourced::from_input(room.0?, spot),
+                memory: Sourced::from_input(room.1?, spot),
+            })
+        }),
+    })
+}
+
+fn min_resources(
+    (cpu, memory): (Option<u32>, Option<u32>),
+    other: (Option<u32>, Option<u32>),
+) -> (Option<u32>, Option<u32>) {
+    let min = |a: Option<u32>, b: Option<u32>| a.into_iter().chain(b).min();
+    (min(cpu, other.0), min(memory, other.1))
+}
+
+fn zone_count(nodes: &[NodeObject<'_>]) -> Sourced<u32> {
+    let all: BTreeSet<&str> = nodes.iter().filter_map(NodeObject::zone).collect();
+    match nodes.iter().find(|node| node.zone().is_some()) {
+        Some(node) => Sourced::from_input(all.len() as u32, node.location()),
+        None => Sourced::assumed(1, "the control-plane nodes have no zone label"),
+    }
+}
+
+/// What the nodes of one pool have in common.
+#[derive(Default, PartialEq, Eq, PartialOrd, Ord)]
+struct PoolKey<'a> {
+    name: Option<&'a str>,
+    instance_type: Option<&'a str>,
+    taints: Vec<Taint>,
+    /// The values of the labels that pods select.
+    selected: Vec<Option<&'a str>>,
+}
+
+/// Groups nodes by the pool that their provider names, or else by what they have in common. A replacement node has only
+/// the labels that its pool shares. Karpenter launches whatever pods select, so its pools are split by those labels.
+fn group_into_pools(nodes: &[NodeObject<'_>], selected: &BTreeSet<String>) -> Vec<NodePool> {
+    let mut groups: BTreeMap<PoolKey<'_>, Vec<&NodeObject<'_>>> = BTreeMap::new();
+    for node in nodes {
+        let mut key = PoolKey { name: provider::pool_name(&node.object), ..PoolKey::default() };
+        if key.name.is_none() {
+            key.instance_type = node.instance_type();
+            key.taints = node.taints.iter().filter(|taint| !is_transient_taint(taint)).cloned().collect();
+        }
+        if key.name.is_none() || is_karpenter_node(node) {
+            key.selected = selected.iter().map(|label| node.label(label)).collect();
+        }
+        groups.entry(key).or_default().push(node);
+    }
+    let mut names = UniqueNames::with_reserved(RESERVED_POOL_NAMES);
+    groups
+        .into_iter()
+        .map(|(key, nodes)| pool_from_nodes(&names.allocate(&[key.name.unwrap_or("workers")]), &nodes))
+        .collect()
+}
+
+fn is_karpenter_node(node: &NodeObject<'_>) -> bool {
+    node.label("karpenter.sh/nodepool").or(node.label("karpenter.sh/provisioner-name")).is_some()
+}
+
+/// Names that a node pool cannot have, because a scenario reserves them for the control plane.
+pub(super) const RESERVED_POOL_NAMES: &[&str] = &["master", "masters", "cluster"];
+
+/// Whether Kubernetes adds and removes the taint as the node's state changes.
+fn is_transient_taint(taint: &Taint) -> bool {
+    taint.key.starts_with("node.kubernetes.io/") || taint.key.starts_with("node.cloudprovider.kubernetes.io/")
+}
+
+fn pool_from_nodes(name: &str, nodes: &[&NodeObject<'_>]) -> NodePool {
+    let mut pool = NodePool::new(name, nodes.first().map(|node| node.location()));
+    let Some(first) = nodes.first() else { return pool };
+    pool.group = provider::pool_name(&first.object).map(str::to_owned);
+    pool.tool = nodes.iter().find_map(|node| provider::detect_upgrade_tool(&node.object));
+    pool.count = Some(Sourced::from_input(nodes.len() as u32, first.location()));
+    let all: BTreeSet<&str> = nodes.iter().filter_map(|node| node.zone()).collect();
+    pool.zones = Some(match all.len() {
+        0 => Sourced::assumed(1, "the nodes in this pool have no zone label"),
+        count => Sourced::from_input(count as u32, first.location()),
+    });
+    pool.nodes = nodes.iter().map(|node| node.to_live_node()).collect();
+    // A replacement node is as small as the pool's smallest, except that Karpenter sizes nodes to fit the pods.
+    let at = first.object.at.get("status.allocatable").map_or(first.location(), YamlRef::location);
+    let size = |of: fn(&LiveNode) -> Option<u32>| {
+        let sizes = pool.nodes.iter().filter_map(of);
+        if is_karpenter_node(first) { sizes.max() } else { sizes.min() }.map(|size| Sourced::from_input(size, at))
+    };
+    (pool.cpu, pool.memory, pool.max_pods) = (size(|it| it.cpu), size(|it| it.memory), size(|it| it.max_pods));
+    // The pool has the labels that all its nodes share.
+    let shared = first.labels.iter().filter(|(key, value)| nodes.iter().all(|node| node.label(key) == Some(value)));
+    pool.labels = Some(to_owned_pairs(shared.copied()));
+    let lasting = |taint: &&Taint| !is_transient_taint(taint) && nodes.iter().all(|node| node.taints.contains(taint));
+    pool.taints = first.taints.iter().filter(lasting).cloned().collect();
+    const EXCLUDE_FROM_LB_LABEL: &str = "node.kubernetes.io/exclude-from-external-load-balancers";
+    pool.unbalanced = nodes.iter().all(|node| node.label(EXCLUDE_FROM_LB_LABEL).is_some()).then(|| first.location());
+    pool
+}

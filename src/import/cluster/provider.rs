@@ -1,0 +1,97 @@
+//! Recognizes a node's pool and upgrade tool from its labels, annotations and name.
+//!
+//! Sources: the providers' documentation of node labels; kops `pkg/nodelabels`; karpenter `pkg/apis/v1/labels.go`.
+
+use super::Strategy;
+use super::upgrade_tools::{EKS_AUTO_MODE, KARPENTER};
+use crate::import::objects::Object;
+use crate::import::tree::YamlRef;
+
+/// Labels that name a node's pool, each with the strategy that it suggests (if any) and the reason.
+const POOL_LABELS: [(&str, &str, &str); 13] = [
+    ("karpenter.sh/nodepool", KARPENTER, "the nodes have Karpenter labels"),
+    ("karpenter.sh/provisioner-name", KARPENTER, "the nodes have Karpenter labels"),
+    ("eks.amazonaws.com/nodegroup", "eks-managed", "the nodes have EKS node group labels"),
+    ("alpha.eksctl.io/nodegroup-name", "eksctl", "the nodes have the labels of an unmanaged eksctl node group"),
+    ("cloud.google.com/gke-nodepool", "gke-surge", "the nodes have GKE node pool labels"),
+    ("kubernetes.azure.com/agentpool", "aks-rolling", "the nodes have AKS node pool labels"),
+    ("agentpool", "aks-rolling", "the nodes have AKS node pool labels"),
+    ("kops.k8s.io/instancegroup", "kops", "the nodes have kOps instance group labels"),
+    ("worker.gardener.cloud/pool", "gardener-mcm", "the nodes have Gardener labels"),
+    (
+        "doks.digitalocean.com/node-pool",
+        "gke-surge",
+        "the nodes have DigitalOcean labels, and its surge upgrades resemble GKE's",
+    ),
+    ("node-pool", "", ""),
+    ("nodepool", "", ""),
+    ("node-group", "", ""),
+];
+
+/// Prefixes of labels and annotations, each with the strategy that it suggests and the reason.
+const TOOL_KEY_PREFIXES: [(&str, &str, &str); 6] = [
+    ("cluster.x-k8s.io/", "cluster-api", "the nodes have Cluster API annotations"),
+    ("machineconfiguration.openshift.io/", "openshift-mco", "the nodes have OpenShift annotations"),
+    ("plan.upgrade.cattle.io/", "system-upgrade-controller", "the nodes have system-upgrade-controller labels"),
+    (
+        "oci.oraclecloud.com/",
+        "gke-surge",
+        "the nodes have OKE labels, and OKE creates each replacement node first, as GKE does",
+    ),
+    ("microk8s.io/", "microk8s", "the nodes have MicroK8s labels"),
+    ("kubeadm.alpha.kubernetes.io/", "kubeadm", "the nodes have kubeadm annotations"),
+];
+
+/// Prefixes of the node names that providers generate.
+const NODE_NAME_PREFIXES: [(&str, &str, &str); 3] = [
+    ("gk3-", "gke-autopilot", "the node names are those of GKE Autopilot"),
+    ("gke-", "gke-surge", "the node names are those of GKE"),
+    ("aks-", "aks-rolling", "the node names are those of AKS"),
+];
+
+fn label<'a>(node: &Object<'a>, key: &str) -> Option<&'a str> {
+    node.at.get("metadata.labels")?.field(key)?.text()
+}
+
+/// The provider's name for the node's pool.
+pub(super) fn pool_name<'a>(node: &Object<'a>) -> Option<&'a str> {
+    POOL_LABELS.iter().find_map(|(key, ..)| label(node, key)).or_else(|| node.annotation("cluster.x-k8s.io/owner-name"))
+}
+
+/// The tool that upgrades a node, if its Node object suggests one.
+pub(super) fn detect_upgrade_tool(node: &Object<'_>) -> Option<Strategy> {
+    let by_pool = POOL_LABELS.iter().find(|(key, name, _)| !name.is_empty() && label(node, key).is_some());
+    let has = |prefix: &str| {
+        let maps = ["metadata.labels", "metadata.annotations"].into_iter().filter_map(|path| node.at.get(path));
+        maps.flat_map(YamlRef::entries).any(|(key, _)| key.starts_with(prefix))
+    };
+    let kubelet = node.at.text_at("status.nodeInfo.kubeletVersion").unwrap_or_default();
+    let image = node.at.text_at("status.nodeInfo.osImage").unwrap_or_default();
+    if label(node, "eks.amazonaws.com/compute-type") == Some("auto") {
+        Some(Strategy::assumed(EKS_AUTO_MODE, "the nodes have EKS Auto Mode labels"))
+    } else if let Some((_, name, reason)) = by_pool {
+        let autopilot = tool_from_node_name(node.name).filter(|tool| tool.name.value == "gke-autopilot");
+        Some(autopilot.unwrap_or_else(|| Strategy::assumed(name, reason)))
+    } else if kubelet.contains("+k3s") || kubelet.contains("+rke2") {
+        Some(Strategy::assumed("system-upgrade-controller", "the kubelet version indicates k3s or RKE2"))
+    } else if kubelet.contains("+k0s") {
+        Some(Strategy::assumed("k0s-autopilot", "the kubelet version indicates k0s"))
+    } else if image.starts_with("Talos") {
+        Some(Strategy::assumed("talos-k8s", "the nodes run Talos"))
+    } else if kubelet.contains("-eks-") {
+        Some(Strategy::assumed("eks-managed", "the kubelet version indicates EKS"))
+    } else {
+        TOOL_KEY_PREFIXES
+            .iter()
+            .find(|(prefix, ..)| has(prefix))
+            .map(|(_, name, reason)| Strategy::assumed(name, reason))
+    }
+}
+
+/// The upgrade tool that a node's name suggests.
+pub(super) fn tool_from_node_name(node: &str) -> Option<Strategy> {
+    NODE_NAME_PREFIXES
+        .iter()
+        .find(|(prefix, ..)| node.starts_with(prefix))
+        .map(|(_, name, reason)| Strategy::assumed(name, reason))
+}

@@ -1,0 +1,93 @@
+//! Recognizes static pods, and reads the control plane's versions and flags from them.
+
+use std::collections::BTreeSet;
+
+use super::{Cluster, flags};
+use crate::base::ColdSort;
+use crate::import::kinds::Kind;
+use crate::import::objects::Object;
+use crate::import::quantity::cpu_and_memory;
+use crate::import::tables::{Sourced, toml_string};
+use crate::import::tree::YamlRef;
+use crate::import::versions::image_version;
+
+pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
+    let mut cluster = Cluster::default();
+    for pod in objects.iter().filter(|object| is_control_plane(object)) {
+        for container in pod.at.items_at("spec.containers") {
+            let image = container.get("image");
+            let version = image.and_then(YamlRef::text).and_then(image_version);
+            match (container.text_at("name"), version, image) {
+                (Some("kube-apiserver"), Some(version), Some(at)) if cluster.version.is_none() => {
+                    cluster.version = Some(Sourced::from_input(version, at.location()));
+                }
+                (Some("etcd"), Some(version), Some(at))
+                    if version.major >= MIN_ETCD_MAJOR
+                        && !cluster.settings.iter().any(|row| row.key == "etcd.version.from") =>
+                {
+                    cluster.add_setting("etcd.version.from", toml_string(&version.to_string()), at.location());
+                }
+                _ => {}
+            }
+            flags::read_container_args(&mut cluster, container);
+        }
+    }
+    cluster.settings.cold_sort_by(|a, b| a.key.cmp(&b.key));
+    // If control-plane nodes differ in a flag, use the value of the first pod in name order.
+    cluster.settings.dedup_by(|later, first| later.key == first.key);
+    cluster
+}
+
+/// The lowest etcd major version. An image with a lower version is tagged with its distribution's Kubernetes version.
+const MIN_ETCD_MAJOR: u16 = 2;
+/// The control plane's components. A static pod is named after its component, and its mirror pod also after its node.
+const CONTROL_PLANE_COMPONENTS: [&str; 4] = ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "etcd"];
+/// Other programs that installers run as static pods.
+const OTHER_STATIC_COMPONENTS: [&str; 2] = ["kube-proxy", "kube-vip"];
+
+fn is_named_after(pod: &Object<'_>, component: &str) -> bool {
+    pod.name.strip_prefix(component).is_some_and(|rest| rest.is_empty() || rest.starts_with('-'))
+}
+
+fn is_system_pod(object: &Object<'_>, components: &[&str]) -> bool {
+    object.kind == Kind::Pod
+        && object.namespace == "kube-system"
+        && components.iter().any(|it| is_named_after(object, it))
+}
+
+fn is_control_plane(object: &Object<'_>) -> bool {
+    is_system_pod(object, &CONTROL_PLANE_COMPONENTS) && is_static_pod(object)
+}
+
+fn is_api_server(object: &Object<'_>) -> bool {
+    is_system_pod(object, &["kube-apiserver"]) && is_static_pod(object)
+}
+
+/// Whether the input has an API server's static pod, which no managed control plane shows.
+pub(super) fn has_api_server(objects: &[Object<'_>]) -> bool {
+    objects.iter().any(is_api_server)
+}
+
+/// The names of the nodes that run an API server.
+pub(super) fn api_server_nodes<'a>(objects: &[Object<'a>]) -> BTreeSet<&'a str> {
+    objects.iter().filter(|object| is_api_server(object)).filter_map(|pod| pod.at.text_at("spec.nodeName")).collect()
+}
+
+/// Whether a kubelet runs a pod from a file: the object is a mirror pod, or the manifest of a well-known static pod.
+pub(in crate::import) fn is_static_pod(pod: &Object<'_>) -> bool {
+    let is_from_file = matches!(pod.annotation("kubernetes.io/config.source"), Some("file" | "http"));
+    let is_well_known = || {
+        let is_system = is_system_pod(pod, &CONTROL_PLANE_COMPONENTS) || is_system_pod(pod, &OTHER_STATIC_COMPONENTS);
+        is_system && pod.at.is_true_at("spec.hostNetwork")
+    };
+    let by_owner = pod.owner().map_or_else(is_well_known, |(kind, _)| kind == "Node");
+    pod.annotation("kubernetes.io/config.mirror").is_some() || is_from_file || by_owner
+}
+
+/// The millicores and MiB that a pod's containers request.
+pub(super) fn pod_requests(pod: &Object<'_>) -> (u32, u32) {
+    let all = pod.at.items_at("spec.containers").map(|container| cpu_and_memory(container.get("resources.requests")));
+    all.fold((0, 0), |(cpu, memory): (u32, u32), (more_cpu, more_memory)| {
+        (cpu.saturating_add(more_cpu.unwrap_or(0)), memory.saturating_add(more_memory.unwrap_or(0)))
+    })
+}

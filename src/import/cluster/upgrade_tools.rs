@@ -1,0 +1,121 @@
+//! Which tool upgrades each node pool, and with which settings.
+
+use super::{Cluster, NodePool, Strategy};
+use crate::base::Span;
+use crate::config::quantity::span;
+use crate::import::tables::{Origin, Row, UnsupportedField, toml_string};
+use crate::import::tree::YamlRef;
+use crate::strategy::catalog;
+use crate::strategy::per_pool::can_combine;
+
+pub(super) const KARPENTER: &str = "karpenter-drift";
+pub(super) const EKS_AUTO_MODE: &str = "eks-auto";
+
+/// The longest duration that a strategy's setting accepts.
+const DURATION_MAX: Span = Span::mins(7 * 24 * 60);
+
+impl NodePool {
+    pub(in crate::import) fn tool_name(&self) -> Option<&'static str> {
+        self.tool.as_ref().map(|tool| tool.name.value)
+    }
+
+    /// Adds the upgrade setting `key` from the field at `at`, if there is one. `convert` formats its value as TOML.
+    pub(super) fn add_tool_setting(
+        &mut self,
+        key: &str,
+        at: Option<YamlRef<'_>>,
+        convert: impl Fn(YamlRef<'_>) -> Option<String>,
+    ) {
+        let (Some(at), Some(tool)) = (at, &mut self.tool) else { return };
+        match convert(at) {
+            Some(value) => tool.rows.push(Row { key: key.to_owned(), value, origin: Origin::Taken(at.location()) }),
+            None => self.lost.push(UnsupportedField {
+                field: format!("rolling update setting for `{key}`"),
+                reason: format!(
+                    "the value is invalid or too large, so the default is used; set this pool's `strategy.{key}`"
+                ),
+                spot: at.location(),
+            }),
+        }
+    }
+}
+
+/// Formats a Go duration or a number of seconds as TOML. `None` if it is invalid or too long.
+pub(super) fn toml_duration(at: YamlRef<'_>) -> Option<String> {
+    let text = at.text()?;
+    let written = if text.bytes().all(|byte| byte.is_ascii_digit()) { format!("{text}s") } else { text.to_owned() };
+    span(&written).ok().filter(|span| *span <= DURATION_MAX).map(|_| toml_string(&written))
+}
+
+/// Whether two strategies are variants of one tool or belong to one provider.
+pub(in crate::import) fn are_related_strategies(one: &str, other: &str) -> bool {
+    let are_kops = one.starts_with("kops") && other.starts_with("kops");
+    let are_karpenter = [one, other].iter().all(|name| name.starts_with("karpenter") || *name == EKS_AUTO_MODE);
+    one == other || are_kops || are_karpenter || can_combine(one, other) && can_combine(other, one)
+}
+
+/// Gives live node pools the tool and settings of their definitions. Reports settings that reach no pool.
+pub(super) fn apply_pool_definitions(cluster: &mut Cluster, definitions: &[NodePool]) {
+    let fits = |live: &NodePool, definition: &NodePool| match (live.tool_name(), definition.tool_name()) {
+        (Some(own), Some(defined)) => are_related_strategies(own, defined),
+        (None, defined) => defined.is_some(),
+        (Some(_), None) => false,
+    };
+    let mut is_adopted = vec![false; definitions.len()];
+    let mut undefined = Vec::new();
+    for (position, live) in cluster.pools.iter_mut().enumerate() {
+        let candidates = definitions.iter().enumerate().filter(|(_, it)| fits(live, it) && defines_pool(it, live));
+        match candidates.max_by_key(|(_, definition)| definition.group.as_ref().map(String::len)) {
+            Some((index, definition)) => {
+                live.tool.clone_from(&definition.tool);
+                live.lost.extend(definition.lost.iter().filter(|lost| lost.field.starts_with("rolling")).cloned());
+                is_adopted[index] = true;
+            }
+            None => undefined.push(position),
+        }
+    }
+    for (definition, _) in definitions.iter().zip(is_adopted).filter(|(_, is_adopted)| !is_adopted) {
+        let has_settings = definition.tool.as_ref().is_some_and(|tool| !tool.rows.is_empty());
+        let may_have_nodes = has_settings && undefined.iter().any(|live| fits(&cluster.pools[*live], definition));
+        if let Some(spot) = definition.named.filter(|_| may_have_nodes) {
+            let reason = format!(
+                "no Node is labelled as a member of node group {}; set `strategy` for its node pool",
+                definition.name
+            );
+            cluster.lost.push(UnsupportedField { field: "rolling update settings".to_owned(), reason, spot });
+        }
+    }
+}
+
+/// Whether `definition` defines the live node pool. Cluster API nodes name their MachineSet, which has the name of its
+/// definition between a prefix and a hash.
+fn defines_pool(definition: &NodePool, live: &NodePool) -> bool {
+    let (Some(defined), Some(group)) = (&definition.group, &live.group) else { return false };
+    defined == group
+        || definition.tool_name() == Some("cluster-api") && format!("-{group}-").contains(&format!("-{defined}-"))
+}
+
+/// Returns the cluster's upgrade tool, which is that of the largest node pool. Karpenter and EKS Auto Mode run
+/// alongside other tools, so they count only if they manage all pools.
+pub(super) fn strategy_of_largest_pool(pools: &[NodePool]) -> Option<Strategy> {
+    let is_karpenters = |pool: &&NodePool| matches!(pool.tool_name(), Some(KARPENTER | EKS_AUTO_MODE));
+    let has_others = !pools.iter().all(|pool| is_karpenters(&pool));
+    let candidates = pools.iter().filter(|pool| pool.tool.is_some() && !(has_others && is_karpenters(pool)));
+    let size = |pool: &&NodePool| (pool.tool_name() != Some(KARPENTER), pool.count.as_ref().map(|count| count.value));
+    let tool = candidates.rev().max_by_key(size)?.tool.as_ref()?;
+    Some(Strategy { name: tool.name.clone(), rows: Vec::new() })
+}
+
+/// Replaces managed-provider strategies in a cluster with a self-hosted control plane, whatever its node labels
+/// suggest.
+pub(super) fn drop_managed_strategies(cluster: &mut Cluster) {
+    let is_managed = |name: &str| catalog::find(name).is_ok_and(|strategy| strategy.hides_etcd);
+    for pool in &mut cluster.pools {
+        pool.tool.take_if(|tool| tool.name.value != KARPENTER && is_managed(tool.name.value));
+    }
+    if cluster.strategy.as_ref().is_none_or(|strategy| is_managed(strategy.name.value)) {
+        let reason = "the control plane is self-hosted, and the input names no upgrade tool; change with --strategy";
+        let of_workers = strategy_of_largest_pool(&cluster.pools).filter(|strategy| !is_managed(strategy.name.value));
+        cluster.strategy = Some(of_workers.unwrap_or_else(|| Strategy::assumed("kubeadm", reason)));
+    }
+}

@@ -1,0 +1,87 @@
+//! Warns about manifests that the API server would reject, now or after the upgrade. They are still imported.
+
+use super::apps::operator_workloads::is_operator_workload;
+use super::kinds::Kind;
+use super::message::{Message, code};
+use super::objects::Object;
+use super::toml_output::format_location;
+use super::tree::YamlRef;
+use crate::base::Version;
+use crate::world::behaviour::removed_apis::removed_api;
+
+/// The fields read by the import that hold an integer, or an integer or a percentage.
+const NUMERIC_FIELDS: [&str; 16] = [
+    "replicas",
+    "minReadySeconds",
+    "progressDeadlineSeconds",
+    "terminationGracePeriodSeconds",
+    "initialDelaySeconds",
+    "periodSeconds",
+    "timeoutSeconds",
+    "successThreshold",
+    "failureThreshold",
+    "minReplicas",
+    "maxReplicas",
+    "minAvailable",
+    "maxUnavailable",
+    "maxSurge",
+    "maxSkew",
+    "partition",
+];
+
+/// The first Kubernetes minor version with `policy/v1`. Source: KEP-85.
+pub(super) const POLICY_V1_MINOR: u16 = 21;
+
+/// Warns about quoted numbers, removed API versions and input without workloads.
+pub(super) fn lint_objects(objects: &[Object<'_>], names: &[String], version: Version) -> Vec<Message> {
+    let mut found = Vec::new();
+    for object in objects {
+        if has_linted_numeric_fields(object.kind) {
+            warn_about_quoted_numbers(object.at, names, &mut found);
+        }
+        let name = format!("{}/{}", object.api, object.word);
+        // A live object is exported in the requested API version, which may differ from that of its manifest.
+        let is_live = object.at.get("metadata.uid").is_some();
+        let can_migrate = !matches!(object.kind, Kind::Budget) || version.at_least(1, POLICY_V1_MINOR);
+        if let Some(gone) = removed_api(&name).filter(|_| !is_live && can_migrate) {
+            let text = format!(
+                "{name} is not served after Kubernetes 1.{}; `kubectl apply` rejects it on later versions",
+                gone.minor - 1
+            );
+            let message = Message::warning(code::DOUBTFUL, format_location(object.at.location(), names), text);
+            found.push(message.with_help(format!("migrate the manifest to {}", gone.instead)));
+        }
+    }
+    warn_if_no_workloads(objects, &mut found);
+    found
+}
+
+const fn has_linted_numeric_fields(kind: Kind) -> bool {
+    matches!(kind, Kind::Deployment | Kind::StatefulSet | Kind::DaemonSet | Kind::Pod | Kind::Budget | Kind::Autoscaler)
+}
+
+fn warn_about_quoted_numbers(at: YamlRef<'_>, names: &[String], found: &mut Vec<Message>) {
+    for (key, value) in at.entries() {
+        if NUMERIC_FIELDS.contains(&key) && value.is_quoted() && value.as_int().is_some() {
+            let text = format!("`{key}` is a number in quotes, which the API server rejects");
+            found.push(
+                Message::warning(code::DOUBTFUL, format_location(value.location(), names), text)
+                    .with_help("remove the quotes around the number"),
+            );
+        }
+        warn_about_quoted_numbers(value, names, found);
+    }
+    at.items().for_each(|item| warn_about_quoted_numbers(item, names, found));
+}
+
+fn warn_if_no_workloads(objects: &[Object<'_>], found: &mut Vec<Message>) {
+    let has = |kind: Kind| objects.iter().any(|object| object.kind == kind);
+    let pods = [Kind::Deployment, Kind::ReplicaSet, Kind::StatefulSet, Kind::DaemonSet, Kind::Pod, Kind::Job];
+    if !pods.into_iter().any(has) && !objects.iter().any(is_operator_workload) {
+        let text = "the input contains no workloads, so the scenario covers only the control plane and the nodes";
+        found.push(
+            Message::warning(code::DOUBTFUL, "", text)
+                .with_help("include the manifests of your Deployments, StatefulSets and DaemonSets"),
+        );
+    }
+}

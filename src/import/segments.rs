@@ -1,0 +1,204 @@
+//! Splits a file into segments that can be parsed separately: single JSON values and YAML streams.
+//!
+//! `kubectl cluster-info dump` writes objects without separators and puts container logs between them, and redirected
+//! `kubectl get` output can start with warnings.
+
+/// A segment of a file that is one YAML stream or one JSON value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Segment<'t> {
+    pub(super) text: &'t str,
+    /// The segment's byte offset in the file.
+    pub(super) start: usize,
+    /// The number of the segment's first line, starting at 1.
+    pub(super) line: u32,
+}
+
+/// The markers around each container's logs in `kubectl cluster-info dump`. Source: kubectl
+/// `pkg/cmd/clusterinfo/clusterinfo_dump.go`.
+const LOG_MARKERS: (&str, &str) = ("==== START logs", "==== END logs");
+
+/// The line after which `helm install --dry-run` prints the free-form notes of a chart.
+const HELM_NOTES: &str = "NOTES:";
+
+/// Splits a text into YAML and JSON segments, and skips container logs and Helm notes.
+pub(super) fn split_segments(text: &str) -> Vec<Segment<'_>> {
+    let mut cutter = Splitter { text, at: 0, line: 1, pieces: Vec::new() };
+    while cutter.at < text.len() {
+        cutter.split_next();
+    }
+    cutter.pieces
+}
+
+struct Splitter<'t> {
+    text: &'t str,
+    /// The byte offset of the remaining text. `line` is its line number.
+    at: usize,
+    line: u32,
+    pieces: Vec<Segment<'t>>,
+}
+
+impl Splitter<'_> {
+    fn split_next(&mut self) {
+        let rest = &self.text[self.at..];
+        let content = rest.trim_start();
+        let blank = &rest[..rest.len() - content.len()];
+        // Indentation is significant in YAML, so the first line keeps it.
+        let is_yaml = !content.is_empty() && !content.starts_with(['{', '[']);
+        let skipped = if is_yaml { blank.rfind('\n').map_or(0, |newline| newline + 1) } else { blank.len() };
+        if skipped > 0 {
+            self.advance(skipped);
+        } else if is_helm_notes(rest) {
+            self.advance(end_of_notes(rest));
+        } else if rest.starts_with(LOG_MARKERS.0) {
+            let end = rest.find(LOG_MARKERS.1).map_or(rest.len(), |end| end_of_line(rest, end));
+            self.advance(end);
+        } else if rest.starts_with(['{', '[']) {
+            self.take_segment(end_of_json(rest));
+        } else {
+            self.take_segment(end_of_yaml(rest));
+        }
+    }
+
+    fn take_segment(&mut self, length: usize) {
+        self.pieces.push(Segment { text: &self.text[self.at..self.at + length], start: self.at, line: self.line });
+        self.advance(length);
+    }
+
+    fn advance(&mut self, length: usize) {
+        let passed = &self.text.as_bytes()[self.at..self.at + length];
+        self.line += passed.iter().filter(|byte| **byte == b'\n').count() as u32;
+        self.at += length;
+    }
+}
+
+fn is_helm_notes(text: &str) -> bool {
+    text.strip_prefix(HELM_NOTES).is_some_and(|rest| rest.lines().next().is_none_or(|rest| rest.trim().is_empty()))
+}
+
+/// Returns the offset at which Helm's notes end: the end of the text, or a `---` that starts an appended manifest.
+fn end_of_notes(text: &str) -> usize {
+    let starts_manifest = |at: &usize| {
+        let mut lines = text[*at..].lines();
+        let is_header = |line: &str| ["# Source: ", "apiVersion:", "kind:"].iter().any(|start| line.starts_with(start));
+        lines.next() == Some("---") && lines.next().is_some_and(is_header)
+    };
+    text.match_indices("\n---").map(|(at, _)| at + 1).find(starts_manifest).unwrap_or(text.len())
+}
+
+fn end_of_line(text: &str, from: usize) -> usize {
+    text[from..].find('\n').map_or(text.len(), |end| from + end + 1)
+}
+
+/// Returns the offset after the bracket that closes the text's first one, or the text's length if it is unclosed.
+fn end_of_json(text: &str) -> usize {
+    let (bytes, mut depth, mut at) = (text.as_bytes(), 0_usize, 0);
+    while let Some(byte) = bytes.get(at) {
+        match byte {
+            b'"' => at = end_of_string(bytes, at + 1),
+            b'{' | b'[' => depth += 1,
+            b'}' | b']' => {
+                depth -= 1;
+                if depth == 0 {
+                    return at + 1;
+                }
+            }
+            _ => {}
+        }
+        at += 1;
+    }
+    text.len()
+}
+
+/// Returns the offset of the quote that closes a JSON string, searching from `at`.
+fn end_of_string(bytes: &[u8], mut at: usize) -> usize {
+    while let Some(byte) = bytes.get(at) {
+        match byte {
+            b'"' => return at,
+            b'\\' => at += 2,
+            _ => at += 1,
+        }
+    }
+    bytes.len()
+}
+
+/// Returns the offset of the first line that starts JSON, logs, Helm notes, or another object without a `---` before
+/// it, as in the output of `cat *.yaml`.
+fn end_of_yaml(text: &str) -> usize {
+    const HEADER_KEYS: [&str; 2] = ["apiVersion:", "kind:"];
+    let (mut at, mut seen) = (0, [false; 2]);
+    while at < text.len() {
+        let rest = &text[at..];
+        if at > 0 && (rest.starts_with('{') || rest.starts_with(LOG_MARKERS.0) || is_helm_notes(rest)) {
+            return at;
+        }
+        if rest.starts_with("---") {
+            seen = [false; 2];
+        }
+        for (key, seen) in HEADER_KEYS.iter().zip(&mut seen) {
+            if rest.starts_with(key) && std::mem::replace(seen, true) {
+                return at;
+            }
+        }
+        at += end_of_line(rest, 0);
+    }
+    text.len()
+}
+
+/// Replaces log messages with spaces, so that lines and byte offsets stay valid. Returns `None` if there are none.
+pub(super) fn blank_log_lines(text: &str) -> Option<String> {
+    text.lines().any(is_log_message).then(|| {
+        let mut kept = String::with_capacity(text.len());
+        for line in text.split_inclusive('\n') {
+            let content = line.trim_end_matches(['\n', '\r']);
+            let blanked = if is_log_message(content) { content.len() } else { 0 };
+            kept.extend(std::iter::repeat_n(' ', blanked));
+            kept.push_str(&line[blanked..]);
+        }
+        kept
+    })
+}
+
+/// Whether a line is a sentence that a program printed. Shorter lines may be the remains of a key and its value.
+fn is_log_message(line: &str) -> bool {
+    const MIN_WORDS: usize = 3;
+    if !line.starts_with(char::is_alphabetic) || line.split_whitespace().count() < MIN_WORDS {
+        return false;
+    }
+    // A key is a single word before a colon.
+    line.split_once(':').is_none_or(|(key, _)| key.trim_end().contains(' ') || key.eq_ignore_ascii_case("warning"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn concatenated_json_values_are_split_and_container_logs_are_skipped() {
+        let text = "{\n \"a\": \"}{\\\"\"\n}\n{}\n==== START logs for x ====\n{\"level\":\"info\"}\n==== END logs for x ====\n[1]\n";
+        let found: Vec<(&str, u32)> = split_segments(text).iter().map(|piece| (piece.text, piece.line)).collect();
+        assert_eq!(found, [("{\n \"a\": \"}{\\\"\"\n}", 1), ("{}", 4), ("[1]", 8)]);
+    }
+
+    #[test]
+    fn yaml_segment_ends_at_a_line_that_starts_json() {
+        let found: Vec<&str> =
+            split_segments("Warning: old\n{\"a\": 1}\na: {b: 1}\n---\nc: 2\n").iter().map(|piece| piece.text).collect();
+        assert_eq!(found, ["Warning: old\n", "{\"a\": 1}", "a: {b: 1}\n---\nc: 2\n"]);
+    }
+
+    #[test]
+    fn yaml_files_concatenated_without_a_separator_are_split() {
+        let text = "apiVersion: v1\nkind: A\nkind: B\napiVersion: v1\n---\napiVersion: v1\nkind: C\n";
+        let found: Vec<&str> = split_segments(text).iter().map(|piece| piece.text).collect();
+        assert_eq!(found, ["apiVersion: v1\nkind: A\n", "kind: B\napiVersion: v1\n---\napiVersion: v1\nkind: C\n"]);
+    }
+
+    #[test]
+    fn blanking_log_messages_preserves_lines_and_offsets() {
+        let text = "E1218 10:00:00 memcache.go:265] couldn't get\nError from server\napiVersion: v1\nitems:\n- a\n";
+        let kept = blank_log_lines(text).expect("two lines are messages");
+        assert_eq!(kept.lines().map(str::trim).collect::<Vec<_>>(), ["", "", "apiVersion: v1", "items:", "- a"]);
+        assert_eq!(kept.len(), text.len());
+        assert_eq!(blank_log_lines("kind Pod\nspe\n"), None);
+    }
+}

@@ -1,0 +1,43 @@
+//! Handles input that defines several clusters. A scenario can describe only one.
+
+use super::kinds::Kind;
+use super::message::{Message, code};
+use super::objects::Object;
+use super::read::Files;
+
+/// Reports several cluster definitions as an error, unless the input also has Nodes, as the export of a Cluster API
+/// management cluster does. In that case it keeps the first definition and its objects, and returns a warning.
+pub(super) fn ensure_single_cluster(objects: &mut Vec<Object<'_>>, files: &Files) -> Option<Message> {
+    let is_definition =
+        |object: &Object<'_>| matches!(object.kind, Kind::KopsCluster | Kind::ClusterApi | Kind::Eksctl | Kind::Local);
+    let all: Vec<Object<'_>> = objects.iter().filter(|object| is_definition(object)).copied().collect();
+    let first = *all.first().filter(|_| all.len() > 1)?;
+    let help = "pass the files of only one cluster";
+    if !objects.iter().any(|object| object.kind == Kind::Node) {
+        let text = format!(
+            "{} clusters are defined in the input, but a scenario describes only one; the first is at {}",
+            all.len(),
+            files.format_location(first.at)
+        );
+        return Some(Message::error(code::DOUBTFUL, files.format_location(all[1].at), text).with_help(help));
+    }
+    let plane = first.at.text_at("spec.controlPlaneRef.name");
+    objects.retain(|object| match object.kind {
+        Kind::KopsCluster | Kind::ClusterApi | Kind::Eksctl | Kind::Local => {
+            object.at.location() == first.at.location() && object.name == first.name
+        }
+        Kind::KopsGroup => {
+            let own = object.labels().contains(&("kops.k8s.io/cluster", first.name));
+            first.kind == Kind::KopsCluster && own
+        }
+        Kind::Machines => object.at.text_at("spec.clusterName") == Some(first.name),
+        Kind::ControlPlane => first.kind == Kind::ClusterApi && plane == Some(object.name),
+        _ => true,
+    });
+    let text = format!(
+        "{} clusters are defined in the input, but a scenario describes only one; using `{}`",
+        all.len(),
+        first.name
+    );
+    Some(Message::warning(code::DOUBTFUL, "", text).with_help(help))
+}

@@ -1,0 +1,137 @@
+//! The in-memory form of the scenario being built: TOML tables, their `key = value` lines, and the origin of each
+//! value.
+
+use std::fmt::Display;
+
+use super::gaps::Gap;
+use super::tree::Location;
+use crate::config::printed::printed_value;
+use crate::config::{Place, Value as TomlValue, ValueKind};
+
+/// The source of a value in an imported scenario.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Origin {
+    /// Read from this location in the input.
+    Taken(Location),
+    /// Assumed for this reason, because the input does not specify it.
+    Guessed(String),
+    /// Set by this command-line option.
+    Asked(&'static str),
+}
+
+impl Origin {
+    /// Marks a value as assumed for `reason`.
+    pub(super) fn assumed(reason: impl Into<String>) -> Origin {
+        Origin::Guessed(reason.into())
+    }
+}
+
+/// A value together with its source: read from the input, assumed, or set by an option.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Sourced<T> {
+    pub(super) value: T,
+    pub(super) origin: Origin,
+}
+
+impl<T> Sourced<T> {
+    pub(super) fn from_input(value: T, spot: Location) -> Sourced<T> {
+        Sourced { value, origin: Origin::Taken(spot) }
+    }
+
+    pub(super) fn assumed(value: T, reason: impl Into<String>) -> Sourced<T> {
+        Sourced { value, origin: Origin::assumed(reason) }
+    }
+}
+
+/// One `key = value` line of a scenario table, with its origin.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Row {
+    /// The TOML key, which may be dotted.
+    pub(super) key: String,
+    /// The value, formatted as TOML.
+    pub(super) value: String,
+    pub(super) origin: Origin,
+}
+
+/// A field of the input that is not simulated.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct UnsupportedField {
+    /// The name of the field in the Kubernetes object.
+    pub(super) field: String,
+    /// Why the field is not simulated, or how the simulation differs as a result.
+    pub(super) reason: String,
+    pub(super) spot: Location,
+}
+
+/// A TOML table of the scenario.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Table {
+    /// The header, such as `[cluster]` or `[[node_pool]]`. Empty for the top-level table.
+    pub(super) header: String,
+    /// The Kubernetes object that a workload's table stands for, as `KIND NAMESPACE/NAME`.
+    pub(super) object: Option<String>,
+    pub(super) rows: Vec<Row>,
+    pub(super) lost: Vec<UnsupportedField>,
+    /// Unsimulated input that, unlike the fields in `lost`, could hide a violation. Written at the end of the scenario.
+    pub(super) gaps: Vec<Gap>,
+    /// An explanation and a suggested TOML line, both written as comments.
+    pub(super) hint: Option<(String, String)>,
+}
+
+impl Table {
+    pub(super) fn new(header: impl Into<String>) -> Table {
+        Table { header: header.into(), ..Table::default() }
+    }
+
+    /// Appends a `key = value` line. `value` must format as valid TOML.
+    pub(super) fn add_row(&mut self, key: &str, value: impl Display, origin: Origin) {
+        self.rows.push(Row { key: key.to_owned(), value: value.to_string(), origin });
+    }
+
+    /// Appends a `key = value` line whose value was read from the input at `spot`.
+    pub(super) fn add_from_input(&mut self, key: &str, value: impl Display, spot: Location) {
+        self.add_row(key, value, Origin::Taken(spot));
+    }
+
+    /// Appends a `key = value` line whose value is assumed for `reason`.
+    pub(super) fn add_assumed(&mut self, key: &str, value: impl Display, reason: impl Into<String>) {
+        self.add_row(key, value, Origin::assumed(reason));
+    }
+
+    /// Appends a `key = value` line for a number whose source is already recorded.
+    pub(super) fn add_sourced(&mut self, key: &str, known: &Sourced<u32>) {
+        self.add_row(key, known.value, known.origin.clone());
+    }
+
+    /// Lists a field of the input as not simulated.
+    pub(super) fn add_unsupported(&mut self, field: &str, reason: impl Into<String>, spot: Location) {
+        self.lost.push(UnsupportedField { field: field.to_owned(), reason: reason.into(), spot });
+    }
+
+    /// Whether the table sets this key.
+    pub(super) fn has_key(&self, key: &str) -> bool {
+        self.rows.iter().any(|row| row.key == key)
+    }
+}
+
+/// Formats a text as a TOML string.
+pub(super) fn toml_string(text: &str) -> String {
+    printed_value(&TomlValue { kind: ValueKind::String(text.to_owned()), place: Place::Nowhere })
+}
+
+/// Formats seconds as a TOML duration string, such as `"30s"`.
+pub(super) fn toml_seconds(count: u64) -> String {
+    format!("\"{count}s\"")
+}
+
+/// The longest array that is written on one line, in bytes.
+const INLINE_ARRAY_MAX_BYTES: usize = 80;
+
+/// Formats TOML values as an array: on one line if it is short, otherwise one value per line.
+pub(super) fn toml_array(values: impl Iterator<Item = String>) -> String {
+    let values: Vec<String> = values.collect();
+    match values.join(", ") {
+        inline if inline.len() <= INLINE_ARRAY_MAX_BYTES => format!("[{inline}]"),
+        _ => format!("[\n  {},\n]", values.join(",\n  ")),
+    }
+}

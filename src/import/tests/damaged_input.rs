@@ -1,0 +1,268 @@
+//! Tests of damaged, ambiguous and unrendered input.
+
+use std::path::Path;
+
+use super::*;
+use crate::import::{Pattern, code};
+
+const WEB: &str = "\
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: web
+spec:
+  replicas: 3
+  selector:
+    matchLabels: {app: web}
+  template:
+    metadata:
+      labels: {app: web}
+    spec:
+      terminationGracePeriodSeconds: 45
+      containers:
+      - name: web
+        image: nginx
+        resources:
+          requests: {cpu: 500m, memory: 256Mi}
+";
+
+const PDB: &str = "\
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: web
+spec:
+  maxUnavailable: 0
+  selector:
+    matchLabels:
+      app: web
+";
+
+const WEB_PATCH: &str = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: web}\n\
+                         spec: {replicas: 9, template: {spec: {containers: [{name: web}]}}}\n";
+
+fn write_files(root: &Path, files: &[(&str, &[u8])]) {
+    for (name, bytes) in files {
+        let path = root.join(name);
+        std::fs::create_dir_all(path.parent().expect("a parent directory")).expect("a writable directory");
+        std::fs::write(path, bytes).expect("a writable directory");
+    }
+}
+
+/// Imports a directory. The error text has paths relative to it.
+fn import_path(root: &Path, exclude: &[Pattern]) -> Result<Imported, String> {
+    Files::read_unchecked(&[root.to_owned()], &mut std::io::empty(), exclude)
+        .validate()
+        .and_then(|files| import(&files, &Options::default()))
+        .map_err(|error| error.to_string().replace(&format!("{}/", root.display()), ""))
+}
+
+fn import_folder(files: &[(&str, &str)]) -> Result<Imported, String> {
+    let root = tempfile::tempdir().expect("a temporary directory");
+    write_files(root.path(), &files.iter().map(|(name, text)| (*name, text.as_bytes())).collect::<Vec<_>>());
+    import_path(root.path(), &[])
+}
+
+/// The error for a directory with an intact workload and the given file.
+fn import_error_for(text: &str) -> String {
+    import_folder(&[("web.yaml", WEB), ("x.yaml", text)]).err().unwrap_or_else(|| panic!("accepted:\n{text}"))
+}
+
+fn unrendered_count(found: &Imported) -> usize {
+    found.messages.iter().filter(|message| message.code == code::NOT_RENDERED).count()
+}
+
+fn web_replicas(found: &Imported) -> Option<String> {
+    row_value(found, "[app.web]", "replicas")
+}
+
+#[test]
+fn conflicting_definitions_are_rejected_with_both_locations() {
+    let error = import_error_for(&WEB.replace("replicas: 3", "replicas: 1"));
+    assert!(error.starts_with("x.yaml:1: error[E0104]: Deployment web has a different definition at web.yaml:1"));
+}
+
+#[test]
+fn identical_copies_in_any_format_are_merged() {
+    let json = r#"{"apiVersion": "policy/v1", "kind": "PodDisruptionBudgetList", "items": [{"metadata": {"name": "web",
+        "namespace": "default"}, "spec": {"selector": {"matchLabels": {"app": "web"}}, "maxUnavailable": 0}}]}"#;
+    let found = import_folder(&[("a.yaml", WEB), ("b.yaml", WEB), ("c.yaml", PDB), ("d.json", json)]);
+    assert_eq!(found.map(|found| found.objects), Ok(2));
+}
+
+#[test]
+fn a_damaged_manifest_in_a_directory_is_refused_at_its_line() {
+    let list = "apiVersion: v1\nitems:\n- {apiVersion: v1, kind: Node, metadata: {name: a}}\n";
+    for (text, line) in [
+        (PDB.replace("  maxUnavailable", "\tmaxUnavailable"), 6),
+        (PDB.replace("    matchLabels", "    \tmatchLabels"), 8),
+        (PDB.replace("kind:", "Kind:"), 1),
+        (PDB.replace("apiVersion: policy/v1\n", ""), 1),
+        (PDB.replace("policy/v1", "v1"), 1),
+        (PDB.replace("Budget", "Budge"), 1),
+        (PDB.replace("metadata:", "apiVersion: policy/v1\nmetadata:"), 1),
+        (PDB.replace("  selector:", "---\n  selector:"), 8),
+        (PDB.replace("spec:\n", "spec:\n<<<<<<< HEAD\n"), 6),
+        (format!("{PDB}Error from server (Forbidden): nodes is forbidden\n"), 10),
+        (format!("{PDB}---\napiVer"), 11),
+        (format!("{PDB}{{\n \"apiVersion\": \"policy/v1\","), 10),
+        (list.to_owned(), 1),
+        ("Error from server (Forbidden): nodes is forbidden\n".to_owned(), 1),
+        (format!("{}\tx: 1\n", PDB.replace("name: web", "name: web\n  note: |\n    {{ $labels.pod }}")), 11),
+    ] {
+        let error = import_error_for(&text);
+        assert!(error.starts_with(&format!("x.yaml:{line}:")) && error.contains("error["), "{text}\n{error}");
+    }
+}
+
+#[test]
+fn every_truncation_before_the_last_value_is_refused() {
+    let workload = WEB.replace("name: web\nspec", "name: api\nspec");
+    let service = "apiVersion: v1\nkind: Service\nmetadata:\n  name: web\nspec:\n  selector:\n    app: web\n  ports:\n  - port: 80";
+    for (text, last_value) in
+        [(PDB, PDB.rfind("web")), (&workload, workload.find("nginx")), (service, service.find("80"))]
+    {
+        // Skip the one prefix that is a valid PodDisruptionBudget, which has no selector.
+        let lengths = 1..=last_value.expect("the value is in the text");
+        for length in lengths.filter(|length| !text[..*length].ends_with("maxUnavailable: 0\n")) {
+            assert!(import_error_for(&text[..length]).starts_with("x.yaml:"), "{}", &text[..length]);
+        }
+    }
+}
+
+#[test]
+fn valid_pdb_without_a_selector_is_not_mistaken_for_a_truncated_one() {
+    let pdb = &PDB[..PDB.find("  selector").expect("it has a selector")];
+    assert_eq!(import_folder(&[("web.yaml", WEB), ("pdb.yaml", pdb)]).map(|found| found.objects), Ok(2));
+}
+
+#[test]
+fn unreadable_values_are_refused_without_being_quoted() {
+    for (good, bad, line) in [("500m", "${CPU}", 18), ("256Mi", "256MB", 18), ("45", "45s", 13), (": 3", ": many", 6)] {
+        let text = WEB.replace("{cpu: 500m, memory: 256Mi}", "{cpu: '500m', memory: 256Mi}").replace(good, bad);
+        let error = import_folder(&[("web.yaml", &text)]).expect_err(bad);
+        assert!(error.starts_with(&format!("web.yaml:{line}: error[E0305]")) && !error.contains(bad), "{error}");
+    }
+    assert!(import_error_for(&PDB.replace(": 0", ": 150%")).starts_with("x.yaml:6: error[E0305]: `maxUnavailable`"));
+    assert_eq!(row_value(&import_text(&WEB.replace("500m", "5e-1")), "[app.web]", "cpu").as_deref(), Some("500"));
+    assert_eq!(unrendered_count(&import_text(&WEB.replace(": 3", ": ${REPLICAS}"))), 1);
+}
+
+#[test]
+fn small_requests_are_written_with_their_unit() {
+    let scenario = import_text(&WEB.replace("500m", "5m").replace("256Mi", "8Mi")).scenario;
+    assert!(scenario.contains("cpu = \"5m\"") && scenario.contains("memory = \"8Mi\""), "{scenario}");
+}
+
+#[test]
+fn patches_and_overlays_are_unrendered_input() {
+    let overlay = "resources: [../base, pdb.yaml]\npatches: [{path: web.yaml}]\n";
+    let found = import_folder(&[
+        ("base/kustomization.yaml", "resources: [web.yaml]\n"),
+        ("base/web.yaml", WEB),
+        ("prod/kustomization.yaml", overlay),
+        ("prod/pdb.yaml", PDB),
+        ("prod/web.yaml", &WEB.replace("replicas: 3", "replicas: 9")),
+        ("staging/kustomization.yaml", overlay),
+        ("staging/pdb.yaml", &PDB.replace(": 0", ": 1")),
+        ("staging/web.yaml", WEB_PATCH),
+    ])
+    .expect("overlays are not duplicates");
+    assert_eq!((unrendered_count(&found), web_replicas(&found).as_deref()), (2, Some("3")));
+
+    let found = import_folder(&[("web.yaml", WEB), ("z.yaml", WEB_PATCH)]).expect("a patch is not a duplicate");
+    assert_eq!((unrendered_count(&found), web_replicas(&found).as_deref()), (1, Some("3")));
+
+    let truncated = &PDB[..PDB.find("    matchLabels").expect("it has a selector")];
+    let files = [("kustomization.yaml", "namespace: a\nresources: [pdb.yaml]\n"), ("pdb.yaml", truncated)];
+    assert!(import_folder(&files).is_err_and(|error| error.contains("pdb.yaml:1: error[E0305]")));
+}
+
+#[test]
+fn a_kustomization_needs_a_build_unless_all_its_resources_were_read() {
+    for (resources, warnings) in [("web.yaml", 0), ("web.yaml, pdb.yaml", 1), ("'https://example.org/pdb.yaml'", 1)] {
+        let files = [("web.yaml", WEB), ("kustomization.yaml", &format!("resources: [{resources}]\n"))];
+        assert_eq!(import_folder(&files).map(|found| unrendered_count(&found)), Ok(warnings), "{resources}");
+    }
+}
+
+#[test]
+fn each_template_and_chart_gets_its_own_warning() {
+    let found = import_folder(&[
+        ("a.yaml", &PDB.replace(": 0", ": {{ .Values.max }}")),
+        ("b.yaml", &PDB.replace(": 0", ": '{{ max }}'")),
+        ("c.yaml", &format!("{PDB}{{{{- end }}}}\n")),
+        ("d.yaml", &PDB.replace("  selector:", "  {{- include \"x\" . }}\n  selector:")),
+        ("chart/Chart.yaml", "name: web\n"),
+        ("web.yaml", WEB),
+    ]);
+    assert_eq!(found.map(|found| (unrendered_count(&found), found.objects)), Ok((5, 1)));
+}
+
+#[test]
+fn files_that_are_not_manifests_are_skipped_and_counted() {
+    let found = import_folder(&[
+        ("compose.yaml", "services: {web: {image: nginx}}\n"),
+        ("grafana.yaml", "apiVersion: 1\ndatasources: []\n"),
+        ("playbook.yaml", "- name: {{ item }}\n"),
+        ("tsconfig.json", "{ // a comment\n \"a\": [}"),
+        ("values.yaml", "resources: {limits: {cpu: 1}}\nimage: a\nimage: b\n"),
+        ("web.yaml", WEB),
+    ])
+    .expect("the only manifest is intact");
+    assert!(found.line().contains("5 files skipped"), "{}", found.line());
+    assert!(found.messages.iter().all(|message| message.place.is_empty()), "{:?}", found.messages);
+}
+
+#[test]
+fn yaml_that_kubernetes_tools_accept_is_read() {
+    let both = format!("{WEB}---\n{PDB}");
+    let indent = |text: &str| text.lines().map(|line| format!("  {line}\n")).collect::<String>();
+    let notes = "\nNOTES:\nCHART NAME: nginx\n\n** Be patient **\n=======\n  a: b: c\n";
+    for text in [
+        format!("\n{}---\n{}", indent(WEB), indent(PDB)),
+        format!("\u{feff}{WEB}---\n\u{feff}{PDB}"),
+        both.replace("nginx", "\"nginx\"#pinned").replace("{app: web}", "{app: web}#x"),
+        format!("NAME: web\nMANIFEST:\n---\n{both}{notes}"),
+        format!("{WEB}{notes}---\n# Source: web/templates/pdb.yaml\n{PDB}"),
+    ] {
+        assert_eq!(
+            row_value(&import_text(&text), "[app.web]", "pdb").as_deref(),
+            Some("{ max_unavailable = 0 }"),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn aliases_cannot_multiply_a_long_string() {
+    let aliases = |name: &str| vec![format!("*{name}"); 30].join(",");
+    let text = format!("{PDB}s: &s {}\na: &a [{}]\nb: [{}]\n", "x".repeat(4000), aliases("s"), aliases("a"));
+    assert!(import_error_for(&text).contains("error[E0106]: YAML aliases"));
+}
+
+#[test]
+fn a_duplicate_key_that_may_be_a_secret_is_not_quoted() {
+    let secret = "---\napiVersion: v1\nkind: Secret\nmetadata: {name: s}\ndata: {p:hunter2, p:hunter2}\n";
+    let messages = format!("{:?}", import_text(&format!("{WEB}{secret}")).messages);
+    assert!(messages.contains("duplicate key") && !messages.contains("hunter2"), "{messages}");
+}
+
+#[test]
+fn excluded_paths_are_not_opened() {
+    let root = tempfile::tempdir().expect("a temporary directory");
+    let too_deep = format!("docs/{}a.yaml", "in/".repeat(40));
+    write_files(root.path(), &[("web.yaml", WEB.as_bytes()), ("docs/a.yaml", b"apiVersion: v\xe4"), (&too_deep, b"")]);
+    assert!(import_path(root.path(), &[]).is_err());
+    let exclude = ["*/docs/*".parse().expect("a pattern")];
+    assert_eq!(import_path(root.path(), &exclude).map(|found| found.apps), Ok(1));
+}
+
+#[test]
+#[cfg(unix)]
+fn a_dangling_link_to_a_manifest_is_refused() {
+    let root = tempfile::tempdir().expect("a temporary directory");
+    write_files(root.path(), &[("web.yaml", WEB.as_bytes())]);
+    std::os::unix::fs::symlink("gone.yaml", root.path().join("pdb.yaml")).expect("a symbolic link");
+    assert!(import_path(root.path(), &[]).is_err_and(|error| error.starts_with("pdb.yaml: error[E0101]")));
+}

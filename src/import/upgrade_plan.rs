@@ -1,0 +1,113 @@
+//! Determines the scenario's name, the start and target versions of the upgrade, and the upgrade strategy.
+
+use super::cluster::{Cluster, Strategy, are_related_strategies};
+use super::facts::Facts;
+use super::live::ServerVersion;
+use super::message::{Message, code};
+use super::pool_tools::{self, StrategyNames};
+use super::tables::{Origin, Sourced, Table, toml_string};
+use super::versions::{NEWEST_KNOWN_VERSION, next_minor, parse_version};
+use crate::base::Version;
+use crate::strategy::catalog;
+
+/// The requested upgrade, with the inputs that do not come from Kubernetes objects.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct UpgradeRequest<'o> {
+    pub(super) to: Option<Version>,
+    pub(super) strategy: Option<&'o str>,
+    /// The API server's version. Known only for a live cluster.
+    pub(super) server_version: Option<ServerVersion>,
+    pub(super) facts: Option<&'o Facts>,
+}
+
+/// Validates the `--to` and `--strategy` options.
+pub(super) fn parse_options<'o>(to: Option<&str>, strategy: Option<&'o str>) -> Result<UpgradeRequest<'o>, Message> {
+    let target = to.map(|text| match parse_version(text) {
+        Some((found, _)) => Ok(found),
+        None => Err(Message::error(code::OPTION, "--to", format!("`{text}` is not a valid Kubernetes version"))
+            .with_help("use a version such as 1.34 or 1.34.2")),
+    });
+    if let Some(Err(unknown)) = strategy.map(catalog::find) {
+        let help = match unknown.nearest {
+            Some(meant) => format!("did you mean `{meant}`?"),
+            None => "run `rollproof list strategies` to see the available strategies".to_owned(),
+        };
+        return Err(Message::error(code::OPTION, "--strategy", unknown.to_string()).with_help(help));
+    }
+    Ok(UpgradeRequest { to: target.transpose()?, strategy, server_version: None, facts: None })
+}
+
+pub(super) fn top_level_table(cluster: &Cluster) -> Table {
+    let mut table = Table::new("");
+    match &cluster.name {
+        Some(name) => {
+            table.add_row("name", toml_string(&super::naming::to_dns_label(&name.value)), name.origin.clone())
+        }
+        None => table.add_assumed("name", "\"imported\"", "no cluster name found in the input"),
+    }
+    table
+}
+
+/// Returns the Kubernetes version that the upgrade starts from.
+pub(super) fn start_version(cluster: &Cluster, plan: &UpgradeRequest<'_>) -> Sourced<Version> {
+    // If the control plane is already at the target, the rest of the upgrade starts from the version of the nodes.
+    let is_start = |server: &ServerVersion| cluster.version.is_none() || plan.to.is_none_or(|to| server.version < to);
+    if let Some(server) = plan.server_version.filter(is_start) {
+        return Sourced::from_input(server.version, server.spot);
+    }
+    match (&cluster.version, plan.to) {
+        (Some(known), _) => known.clone(),
+        (None, Some(to)) if to.minor > 0 => Sourced::assumed(
+            Version::new(to.major, to.minor - 1, 0),
+            "no version found in the input; using the minor version before --to",
+        ),
+        (None, _) => Sourced::assumed(
+            Version::new(NEWEST_KNOWN_VERSION.major, NEWEST_KNOWN_VERSION.minor - 1, 0),
+            "no version found in the input; using the second-newest known minor version",
+        ),
+    }
+}
+
+fn target_version(from: Version, plan: &UpgradeRequest<'_>) -> Sourced<Version> {
+    match plan.to {
+        Some(to) => Sourced { value: to, origin: Origin::Asked("--to") },
+        None => Sourced::assumed(next_minor(from), "next minor version; change with --to"),
+    }
+}
+
+pub(super) fn add_version_rows(table: &mut Table, cluster: &Cluster, plan: &UpgradeRequest<'_>) {
+    let from = start_version(cluster, plan);
+    let to = target_version(from.value, plan);
+    table.add_row("version.from", toml_string(&from.value.to_string()), from.origin);
+    table.add_row("version.to", toml_string(&to.value.to_string()), to.origin);
+}
+
+/// The strategy for input that names no provider and no upgrade tool.
+const FALLBACK_STRATEGY: &str = "eks-managed";
+
+/// Builds the `[strategy]` table, and adds settings to the node pools that have their own upgrade tool or settings.
+pub(super) fn strategy_table(cluster: &mut Cluster, plan: &UpgradeRequest<'_>) -> Table {
+    let mut table = Table::new("[strategy]");
+    let found = cluster.strategy.clone().unwrap_or_else(|| {
+        let reason = "the input names no provider or upgrade tool; change with --strategy";
+        Strategy { name: Sourced::assumed(FALLBACK_STRATEGY, reason), rows: Vec::new() }
+    });
+    let tools = StrategyNames { detected: found.name.value, chosen: plan.strategy.unwrap_or(found.name.value) };
+    let origin = match found.name.origin {
+        _ if plan.strategy.is_some() => Origin::Asked("--strategy"),
+        Origin::Guessed(evidence) => Origin::assumed(format!("this upgrade tool, because {evidence}")),
+        origin @ (Origin::Taken(_) | Origin::Asked(_)) => origin,
+    };
+    table.add_row("name", toml_string(tools.chosen), origin);
+    if are_related_strategies(tools.detected, tools.chosen) {
+        let settings = catalog::find(tools.chosen).map_or(&[][..], |strategy| strategy.entry.settings);
+        table.rows.extend(found.rows.into_iter().filter(|row| settings.iter().any(|setting| setting.key == row.key)));
+    }
+    pool_tools::assign_pool_settings(&mut cluster.pools, tools, &mut table);
+    let from = start_version(cluster, plan).value;
+    let to = target_version(from, plan).value;
+    if to.major == from.major && to.minor > from.minor + 1 {
+        table.add_assumed("hops", "\"each-minor\"", "the control plane cannot skip minor versions");
+    }
+    table
+}

@@ -1,0 +1,138 @@
+//! Requirements on a lab solution beyond the invariants, which an upgrade that does nothing would trivially satisfy.
+
+use std::collections::BTreeSet;
+
+use super::Lab;
+use crate::base::Span;
+use crate::observe::trace::Trace;
+use crate::scenario::Scenario;
+use crate::sim::{Finished, Outcome};
+use crate::world::ids::{AppId, NodeId};
+use crate::world::messages::fact::Fact;
+use crate::world::spec::{AppSpec, BudgetRule};
+
+/// Maximum delay before a pod's first readiness probe. Examples in the book and in manuals probe within seconds.
+const MAX_PROBE_DELAY: Span = Span::mins(1);
+
+/// Describes the first unmet requirement, based on a traced run. `start` is the scenario that the student was given.
+pub(super) fn first_unmet(lab: &Lab, start: &Scenario, plan: &Scenario, run: &Finished) -> Option<String> {
+    let trace = run.trace.as_ref()?;
+    check_nodes_upgraded(plan, trace)
+        .or_else(|| check_fault_injected(&run.outcome))
+        .or_else(|| check_etcd_observable(lab, &run.outcome))
+        .or_else(|| check_pdbs_kept(start, plan))
+        .or_else(|| check_prestop_fits_grace(plan))
+        .or_else(|| check_probe_delay(plan))
+        .or_else(|| if lab.drains { check_pods_evicted(plan, trace) } else { None })
+}
+
+/// Rejects a solution that avoids the lab's fault instead of surviving it.
+fn check_fault_injected(outcome: &Outcome) -> Option<String> {
+    let fault = outcome.never_struck.first()?;
+    Some(format!(
+        "the upgrade never reaches the injection point of the lab's fault ({fault}); it must survive that fault, \
+         not avoid it"
+    ))
+}
+
+/// Rejects a managed control plane in a lab about etcd quorum, because its etcd cannot be observed.
+fn check_etcd_observable(lab: &Lab, outcome: &Outcome) -> Option<String> {
+    let is_hidden = lab.law == Some("etcd-quorum") && outcome.etcd.is_none();
+    is_hidden.then(|| {
+        format!(
+            "strategy {} uses a managed control plane, so etcd quorum cannot be checked; choose a strategy that \
+             upgrades the control-plane nodes itself",
+            outcome.strategy
+        )
+    })
+}
+
+/// Rejects a solution that leaves nodes that should have been upgraded on a version other than the target.
+fn check_nodes_upgraded(plan: &Scenario, trace: &Trace) -> Option<String> {
+    let to = plan.spec.control_plane.to;
+    let gone = removed_nodes(trace);
+    let left_alone = |label: &str| {
+        let pool = label.rsplit_once('-').map(|(pool, _)| pool);
+        plan.spec.pools.iter().any(|asked| !asked.upgrade && pool == Some(asked.name.as_str()))
+    };
+    let old: Vec<&str> = trace
+        .versions
+        .entries()
+        .filter(|(node, version)| **version != to && !gone.contains(node))
+        .map(|(node, _)| trace.names.nodes[node].as_str())
+        .filter(|label| !left_alone(label))
+        .collect();
+    (!old.is_empty()).then(|| format!("the upgrade finished, but these nodes do not run {to}: {}", old.join(", ")))
+}
+
+/// Returns the nodes that are stopped or deleted at the end of the run.
+fn removed_nodes(trace: &Trace) -> BTreeSet<NodeId> {
+    let mut gone = BTreeSet::new();
+    for record in &trace.records {
+        match record.fact {
+            Fact::MachineStopping { node } | Fact::MachineOff { node } | Fact::NodeDeleted { node } => {
+                gone.insert(node);
+            }
+            Fact::MachineUp { node } => {
+                gone.remove(&node);
+            }
+            _ => {}
+        }
+    }
+    gone
+}
+
+/// Rejects a solution in which a workload that a PodDisruptionBudget used to protect can lose all its pods to a drain.
+fn check_pdbs_kept(start: &Scenario, plan: &Scenario) -> Option<String> {
+    let app = start
+        .spec
+        .apps
+        .ids()
+        .find(|app| pods_protected_by_pdbs(start, *app) > 0 && pods_protected_by_pdbs(plan, *app) == 0)?;
+    let name = &start.spec.apps[app].name;
+    Some(format!(
+        "no PodDisruptionBudget keeps a pod of workload {name} available, so a drain can evict all of its pods at once"
+    ))
+}
+
+/// Returns the number of the workload's pods that its PodDisruptionBudgets keep available.
+fn pods_protected_by_pdbs(plan: &Scenario, app: AppId) -> u32 {
+    let pods = plan.spec.apps[app].replicas;
+    let asked = |rule| match rule {
+        BudgetRule::MinAvailable(least) => least.of_rounding_up(pods),
+        BudgetRule::MaxUnavailable(most) => pods.saturating_sub(most.of_rounding_up(pods)),
+    };
+    let budgets = plan.spec.budgets.iter().filter(|budget| budget.apps.contains(&app));
+    budgets.map(|budget| asked(budget.rule)).max().unwrap_or(0)
+}
+
+/// Rejects a preStop hook that the kubelet would cut short at the end of the termination grace period.
+fn check_prestop_fits_grace(plan: &Scenario) -> Option<String> {
+    let app = plan.spec.apps.iter().find(|app| !app.pre_stop.is_zero() && app.pre_stop >= app.grace)?;
+    let (name, hook, grace) = (&app.name, app.pre_stop, app.grace);
+    Some(format!(
+        "the preStop hook of workload {name} ({hook}) must be shorter than its termination grace period ({grace})"
+    ))
+}
+
+/// Rejects a readiness probe whose initial delay or period exceeds `MAX_PROBE_DELAY`.
+fn check_probe_delay(plan: &Scenario) -> Option<String> {
+    let first = |app: &&AppSpec| app.readiness.map_or(Span::ZERO, |probe| probe.initial_delay.max(probe.period));
+    let app = plan.spec.apps.iter().find(|app| first(app) > MAX_PROBE_DELAY)?;
+    Some(format!(
+        "a pod of workload {} may wait {} for its first readiness probe and receives no traffic until then; keep \
+         `initial_delay` and `period` at or below {MAX_PROBE_DELAY}",
+        app.name,
+        first(&app)
+    ))
+}
+
+/// Rejects a solution with fewer evictions than pods, which means that some pods were deleted or left on upgrading
+/// nodes.
+fn check_pods_evicted(plan: &Scenario, trace: &Trace) -> Option<String> {
+    let evicted = trace.records.iter().filter(|record| matches!(record.fact, Fact::Evicted { .. })).count();
+    let pods: usize = plan.spec.apps.iter().map(|app| app.replicas as usize).sum();
+    (evicted < pods).then(|| {
+        format!("only {evicted} of {pods} pods were evicted; choose a strategy that drains nodes with the Eviction API")
+    })
+}

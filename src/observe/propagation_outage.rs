@@ -1,0 +1,136 @@
+//! Explains a long time at risk by an outage of a component that propagates pod status.
+//!
+//! Pod status flows from the kubelet through kube-controller-manager to kube-proxy and routers. A causal chain shows
+//! how the risk began, but not that one of these components was unavailable while it lasted.
+
+use super::trace::Trace;
+use crate::base::Span;
+use crate::world::ids::{NodeId, PodId};
+use crate::world::messages::fact::Fact;
+use crate::world::store::{ApiError, Component};
+use crate::world::tables::watch::ClientKind;
+
+/// A component's outage is reported if it overlaps more than `1 / LEAST_PART` of the time at risk. Chosen so that a
+/// leader change (17 s) counts within the 100 s for which a lost node then goes unnoticed, but a reconnect does not.
+const MIN_OVERLAP_DIVISOR: u64 = 10;
+/// Periods at risk that differ by no more than this count as equally long.
+const SAME_LENGTH: Span = Span::millis(1);
+
+/// The period between two trace events, given as indices into the trace. `to` is `None` if it lasts until the run ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Period {
+    pub(crate) from: usize,
+    pub(crate) to: Option<usize>,
+}
+
+impl Period {
+    fn overlap(self, other: Period, trace: &Trace) -> Span {
+        let end = |stretch: Period| stretch.to.map_or(trace.end, |to| trace.records[to].at);
+        let from = trace.records[self.from.max(other.from)].at;
+        end(self).min(end(other)).max(from).since(from)
+    }
+
+    pub(crate) fn duration(self, trace: &Trace) -> Span {
+        self.overlap(self, trace)
+    }
+
+    /// Returns the index of the last API request that timed out in this period, which may also have delayed updates.
+    pub(crate) fn last_api_timeout(self, trace: &Trace) -> Option<usize> {
+        let mut places = self.from..self.to.unwrap_or(trace.records.len());
+        places.rfind(|place| trace.records[*place].fact == Fact::ApiFailed { error: ApiError::Timeout })
+    }
+}
+
+/// A run's longest period at risk of dropping requests, and the component outage that best explains it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct PropagationOutage {
+    pub(crate) exposure: Period,
+    pub(crate) absence: Period,
+}
+
+/// A component that propagates pod status.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum StatusPropagator {
+    Client(ClientKind),
+    /// The current kube-controller-manager leader.
+    ControllerManager,
+}
+
+impl StatusPropagator {
+    fn runs_on(self, host: Option<NodeId>) -> bool {
+        matches!(self, StatusPropagator::Client(
+            ClientKind::Kubelet(node) | ClientKind::Proxy(node) | ClientKind::Router(_, node)
+        )
+            if Some(node) == host)
+    }
+}
+
+impl PropagationOutage {
+    /// Finds the outage that best explains the longest period at risk. Returns `None` if no outage overlaps it enough.
+    pub(crate) fn of(trace: &Trace) -> Option<PropagationOutage> {
+        let (pod, exposure) = longest_exposure(trace)?;
+        let host = pod.and_then(|pod| *trace.hosts.get(pod)?);
+        let absences = pair_into_periods(trace, |fact| availability_change(fact, host)).into_iter().filter_map(
+            |(who, absence)| {
+                let (back, shared) = (absence.to?, absence.overlap(exposure, trace));
+                let was_awaited = exposure.to.is_none_or(|end| back < end);
+                // A component on the pod's own node failed with it, so report it only if the risk lasted until it
+                // recovered.
+                let tells =
+                    shared * MIN_OVERLAP_DIVISOR > exposure.duration(trace) && (was_awaited || !who.runs_on(host));
+                tells.then_some(((was_awaited, shared), absence))
+            },
+        );
+        absences.max_by_key(|(weight, _)| *weight).map(|(_, absence)| PropagationOutage { exposure, absence })
+    }
+}
+
+/// The longest period at risk, and its pod. A stale connection-tracking entry repeats a period when client ports are
+/// reused, so of nearly equal periods the first is returned.
+pub(crate) fn longest_exposure(trace: &Trace) -> Option<(Option<PodId>, Period)> {
+    let all = pair_into_periods(trace, |fact| match *fact {
+        Fact::ExposureBegan { group, pod, loss } => Some(((group, pod, loss), true)),
+        Fact::ExposureEnded { group, pod, loss } => Some(((group, pod, loss), false)),
+        _ => None,
+    });
+    let longest = all.iter().map(|(_, stretch)| stretch.duration(trace)).max()?;
+    let nearly_equal = all.into_iter().filter(|(_, stretch)| stretch.duration(trace) + SAME_LENGTH >= longest);
+    nearly_equal.min_by_key(|(_, stretch)| stretch.from).map(|((_, pod, _), stretch)| (pod, stretch))
+}
+
+/// Returns the component that this event makes unavailable (`true`) or available again, if it propagates the status of
+/// pods on `host`.
+fn availability_change(fact: &Fact, host: Option<NodeId>) -> Option<(StatusPropagator, bool)> {
+    match *fact {
+        Fact::ClientServed { client, served } => {
+            let tells = match client {
+                ClientKind::Kubelet(node) => Some(node) == host,
+                ClientKind::Proxy(_) | ClientKind::Router(..) => true,
+                ClientKind::Elected(..) | ClientKind::Operator(_) => false,
+            };
+            tells.then_some((StatusPropagator::Client(client), !served))
+        }
+        Fact::LeaseLost { component: Component::ControllerManager, .. } => {
+            Some((StatusPropagator::ControllerManager, true))
+        }
+        Fact::LeaseTaken { component: Component::ControllerManager, .. } => {
+            Some((StatusPropagator::ControllerManager, false))
+        }
+        _ => None,
+    }
+}
+
+/// Pairs start and end events into periods. `edge` maps an event to its subject and `true` for a start.
+fn pair_into_periods<T: PartialEq>(trace: &Trace, edge: impl Fn(&Fact) -> Option<(T, bool)>) -> Vec<(T, Period)> {
+    let (mut all, mut open) = (Vec::new(), Vec::<(T, usize)>::new());
+    for (place, record) in trace.records.iter().enumerate() {
+        let Some((thing, begins)) = edge(&record.fact) else { continue };
+        match (open.iter().position(|(other, _)| *other == thing), begins) {
+            (None, true) => open.push((thing, place)),
+            (Some(known), false) => all.push((thing, Period { from: open.swap_remove(known).1, to: Some(place) })),
+            (Some(_), true) | (None, false) => {}
+        }
+    }
+    all.extend(open.into_iter().map(|(thing, from)| (thing, Period { from, to: None })));
+    all
+}

@@ -1,0 +1,57 @@
+//! Checks that the paths given to `--keep` exist.
+
+use super::Question;
+use crate::config::printed::printed_key;
+use crate::config::{Table, ValueKind, nearest};
+use crate::prove::remedies::change::WORKLOAD_SETTINGS;
+use crate::scenario::{self, Scenario};
+
+impl Question {
+    /// One error message for each path in `keep` that the scenario does not have. A typo would let a change through.
+    pub fn unknown(&self, plan: &Scenario) -> Vec<String> {
+        if self.keep.is_empty() {
+            return Vec::new();
+        }
+        let printed = scenario::parse_with(&plan.name, scenario::resolved(plan), (&[], None), &plan.own);
+        let Ok(printed) = printed else { return Vec::new() };
+        let mut all = all_key_paths(&printed.table);
+        all.extend(plan.spec.pools.iter().map(|pool| format!("node_pool.{}.count", pool.name)));
+        all.extend(plan.spec.budgets.iter().map(|budget| format!("budget.{}.max_unavailable", budget.name)));
+        let is_known = |path: &&String| all.contains(path) || all.iter().any(|known| is_key_within(known, path));
+        let unknown = self.keep.iter().filter(|path| !is_known(path));
+        let message = |path: &String| {
+            let help = match nearest(path, all.iter().map(String::as_str)) {
+                Some(meant) => format!("did you mean `{meant}`?"),
+                None => "give the path of a scenario table or key, such as `strategy`, `app.web` or `app.web.replicas`"
+                    .to_owned(),
+            };
+            let path = crate::config::escaped(path);
+            format!("error: `--keep {path}`: the scenario has no such key\n  help: {help}")
+        };
+        unknown.map(message).collect()
+    }
+}
+
+/// Whether `known` is a key within the table `path`.
+fn is_key_within(known: &str, path: &str) -> bool {
+    known.strip_prefix(path).is_some_and(|rest| rest.starts_with('.'))
+}
+
+/// The full path of every key in a scenario, and of the keys that advice can add to a workload.
+fn all_key_paths(root: &Table) -> Vec<String> {
+    let mut all = Vec::new();
+    let mut open = vec![(String::new(), root)];
+    while let Some((above, table)) = open.pop() {
+        for (key, value) in &table.entries {
+            let path = format!("{above}{}", printed_key(&key.name));
+            if let ValueKind::Table(within) = &value.kind {
+                if above == "app." {
+                    all.extend(WORKLOAD_SETTINGS.iter().map(|setting| format!("{path}.{}", setting.key)));
+                }
+                open.push((format!("{path}."), within));
+            }
+            all.push(path);
+        }
+    }
+    all
+}

@@ -1,0 +1,341 @@
+//! The data that the replay page's script reads.
+
+use serde::Serialize;
+use serde_json::Value as Json;
+
+use super::super::bars::phase_with_meaning;
+use super::super::caveats;
+use super::super::figures::{clock, count};
+use super::super::finding::{title, versions};
+use super::super::finding_list::workload_tally;
+use super::super::hints::hints;
+use super::super::lanes::lanes;
+use super::super::palette::{self, PHASES};
+use super::super::safe::escaped;
+use super::super::series;
+use super::super::versions::pool_of;
+use super::changes::{self, phase_index, round_time};
+use super::{events, findings};
+use crate::base::Id;
+use crate::observe::trace::Trace;
+use crate::sim::Outcome;
+use crate::sim::outcome::{Share, UpgradeResult, Verdict};
+use crate::world::ids::NodeId;
+use crate::world::messages::fact::{Fact, Loss};
+
+/// In runs with more pods than this, the page shows pod counts per node instead of individual pods.
+const PODS_MAX: usize = 3_000;
+
+/// The replay page's data. The field names are those that the script reads.
+#[derive(Serialize)]
+pub(super) struct ReplayData {
+    pub(super) head: Header,
+    reasons: Vec<Reason>,
+    findings: Vec<findings::Row>,
+    safe: Vec<findings::Object>,
+    /// The unsimulated input and assumed values that limit the verdict.
+    scope: Vec<String>,
+    next: Vec<String>,
+    tables: Vec<Table>,
+    phases: Vec<&'static str>,
+    #[serde(rename = "phaseColors")]
+    phase_colors: Vec<String>,
+    #[serde(rename = "phaseLegend")]
+    phase_legend: Vec<String>,
+    losses: Vec<&'static str>,
+    start: f64,
+    end: f64,
+    masters: u32,
+    etcd: bool,
+    detail: bool,
+    nodes: Vec<Node>,
+    pods: Vec<Pod>,
+    apps: Vec<App>,
+    groups: Vec<String>,
+    faults: Vec<String>,
+    lanes: Vec<Vec<(f64, f64, usize)>>,
+    exposures: Vec<(f64, f64)>,
+    #[serde(rename = "lossTimes")]
+    loss_times: Vec<(f64, u64)>,
+    changes: Vec<Json>,
+    events: Vec<Json>,
+    chains: std::collections::BTreeMap<usize, Vec<usize>>,
+    left: usize,
+}
+
+/// The page header: title, verdict, and what identifies and reproduces the run.
+#[derive(Serialize)]
+pub(super) struct Header {
+    pub(super) title: String,
+    verdict: &'static str,
+    about: String,
+    command: String,
+    identity: String,
+}
+
+#[derive(Serialize)]
+struct Reason {
+    law: String,
+    at: f64,
+    message: String,
+    chain: Vec<ChainStep>,
+}
+
+/// One event of a causal chain: its time, its text, and -1 for the index of the event, which the script looks up.
+pub(super) type ChainStep = (f64, String, i64);
+
+#[derive(Serialize)]
+struct Table {
+    title: &'static str,
+    /// Whether the first row names the columns.
+    head: bool,
+    rows: Vec<Vec<String>>,
+}
+
+#[derive(Serialize)]
+struct Node {
+    name: String,
+    /// The node pool's name. Empty for a control-plane node.
+    pool: String,
+    /// The index of the control-plane position that the node fills, or -1 for a worker.
+    master: i64,
+    /// The node's initial Kubernetes version.
+    version: String,
+    /// Whether the node exists at the start of the run.
+    first: bool,
+    /// The number of ready pods on the node at the start of the run.
+    pods: usize,
+}
+
+#[derive(Serialize)]
+struct Pod {
+    name: String,
+    app: u32,
+    node: i64,
+    first: bool,
+}
+
+#[derive(Serialize)]
+struct App {
+    name: String,
+    ready: i64,
+    /// The nodes whose kube-proxy rule updates for this workload are in the trace.
+    proxies: Vec<u32>,
+}
+
+/// Collects the replay page's data for a run.
+pub(super) fn of(outcome: &Outcome, trace: &Trace, command: &str) -> ReplayData {
+    let detail = trace.names.pods.len() <= PODS_MAX;
+    let lanes = lanes(outcome, trace);
+    let starts = lanes.iter().flat_map(|lane| &lane.phases).map(|&((from, _), _)| from);
+    let end = trace.end.secs_f64();
+    let first = starts.fold(end, f64::min);
+    let etcd = outcome.etcd.is_some();
+    let listed = events::event_list(trace, detail, etcd);
+    let color = |phase| {
+        let (r, g, b) = palette::phase_color(phase).rgb;
+        format!("#{r:02x}{g:02x}{b:02x}")
+    };
+    ReplayData {
+        head: page_header(outcome, trace, command),
+        reasons: outcome.reasons.iter().map(reason).collect(),
+        findings: outcome.findings.iter().map(findings::row).collect(),
+        safe: outcome.safe_workloads.iter().map(findings::object).collect(),
+        scope: caveats::paragraphs(&outcome.caveats, outcome.verdict)
+            .iter()
+            .map(|(label, paragraph)| escape(&format!("{label}: {paragraph}")))
+            .collect(),
+        next: hints(outcome).iter().map(|hint| escape(hint)).collect(),
+        tables: summary_tables(outcome),
+        phases: PHASES.iter().map(|phase| phase.name()).collect(),
+        phase_colors: PHASES.iter().map(|phase| color(*phase)).collect(),
+        phase_legend: PHASES.iter().map(|phase| phase_with_meaning(phase.name())).collect(),
+        losses: Loss::ALL.iter().map(|loss| loss.name()).collect(),
+        start: if first < end { round_time((first - (end - first) * 0.02).max(0.0)) } else { 0.0 },
+        end: round_time(end),
+        masters: trace.masters,
+        etcd,
+        detail,
+        nodes: nodes(trace),
+        pods: if detail { pods(trace) } else { Vec::new() },
+        apps: apps(trace),
+        groups: trace.names.groups.iter().map(|name| escape(name)).collect(),
+        faults: trace.names.faults.iter().map(|name| escape(name)).collect(),
+        lanes: lanes
+            .iter()
+            .map(|lane| lane.phases.iter().map(|((a, b), phase)| (round_time(*a), round_time(*b), phase_index(*phase))))
+            .map(Iterator::collect)
+            .collect(),
+        exposures: series::at_risk_intervals(trace).into_iter().map(|(a, b)| (round_time(a), round_time(b))).collect(),
+        loss_times: series::losses(trace).iter().map(|mark| (round_time(mark.to), mark.count)).collect(),
+        changes: changes::all(trace, detail, etcd),
+        events: listed.events,
+        chains: listed.chains,
+        left: listed.left,
+    }
+}
+
+pub(super) fn escape(text: &str) -> String {
+    escaped(text).into_owned()
+}
+
+fn page_header(outcome: &Outcome, trace: &Trace, command: &str) -> Header {
+    let between = versions(trace).map_or(String::new(), |(from, to)| format!(", {from} to {to}"));
+    Header {
+        title: escape(
+            &workload_tally(outcome)
+                .map_or_else(|| title(outcome, Some(trace)), |tally| format!("{}: {tally}", outcome.scenario.name)),
+        ),
+        verdict: match outcome.verdict {
+            Verdict::Holds => "holds",
+            Verdict::Refuted => "refuted",
+            Verdict::Undecided => "undecided",
+        },
+        about: escape(&format!(
+            "{}: strategy {}{between}, seed {}",
+            outcome.scenario.name, outcome.strategy, outcome.seed
+        )),
+        command: escape(command),
+        identity: escape(&format!(
+            "scenario hash {}, model version {}, {} events, run digest {}",
+            outcome.scenario.hash,
+            outcome.model_version,
+            count(outcome.events),
+            outcome.digest
+        )),
+    }
+}
+
+/// Parses the lines of a causal chain. A line without a time gets `fallback`.
+pub(super) fn parse_chain(chain: &[String], fallback: f64) -> Vec<ChainStep> {
+    let step = |line: &String| match line.split_once(" s ").map(|(at, words)| (at.trim().parse::<f64>(), words)) {
+        Some((Ok(at), words)) => (at, escape(words), -1),
+        Some((Err(_), _)) | None => (fallback, escape(line), -1),
+    };
+    chain.iter().map(step).collect()
+}
+
+fn reason(reason: &crate::sim::outcome::Reason) -> Reason {
+    Reason {
+        law: escape(&reason.law),
+        at: reason.at_s,
+        message: escape(&reason.message),
+        chain: parse_chain(&reason.cause, reason.at_s),
+    }
+}
+
+fn nodes(trace: &Trace) -> Vec<Node> {
+    let (mut launched, mut registers) = (vec![false; trace.names.nodes.len()], vec![false; trace.names.nodes.len()]);
+    for record in &trace.records {
+        match record.fact {
+            Fact::MachineLaunched { node } => mark_node(&mut launched, node),
+            Fact::NodeRegistered { node, .. } => mark_node(&mut registers, node),
+            _ => {}
+        }
+    }
+    let from = versions(trace).map(|(from, _)| from);
+    let mut ready = vec![0; trace.names.nodes.len()];
+    for (place, _) in series::ready_at_start(trace).iter().enumerate().filter(|(_, ready)| **ready) {
+        if let Some(Some(node)) = trace.hosts.get(crate::world::ids::PodId::from_index(place))
+            && let Some(count) = ready.get_mut(node.index())
+        {
+            *count += 1;
+        }
+    }
+    let node = |(node, name): (NodeId, &String)| {
+        let master = trace.names.master_of.get(node).copied().flatten();
+        let at_end = trace.versions.get(node).copied();
+        // A node that registers again without being launched was upgraded in place, so it started at the oldest
+        // version.
+        let version = if registers[node.index()] && !launched[node.index()] { from.or(at_end) } else { at_end };
+        Node {
+            name: escape(name),
+            pool: if master.is_some() { String::new() } else { escape(pool_of(name)) },
+            master: master.map_or(-1, |master| i64::from(master.0)),
+            version: version.map_or(String::new(), |version| version.to_string()),
+            first: !launched[node.index()],
+            pods: ready[node.index()],
+        }
+    };
+    trace.names.nodes.entries().map(node).collect()
+}
+
+fn mark_node(marks: &mut [bool], node: NodeId) {
+    if let Some(marked) = marks.get_mut(node.index()) {
+        *marked = true;
+    }
+}
+
+fn pods(trace: &Trace) -> Vec<Pod> {
+    let first = series::ready_at_start(trace);
+    let pod = |(pod, name): (crate::world::ids::PodId, &String)| Pod {
+        name: escape(name),
+        app: trace.names.app_of.get(pod).map_or(0, |app| app.0),
+        node: trace.hosts.get(pod).copied().flatten().map_or(-1, |node| i64::from(node.0)),
+        first: first[pod.index()],
+    };
+    trace.names.pods.entries().map(pod).collect()
+}
+
+fn apps(trace: &Trace) -> Vec<App> {
+    let mut proxies: Vec<Vec<u32>> = vec![Vec::new(); trace.names.apps.len()];
+    for record in &trace.records {
+        if let Fact::RulesProgrammed { node, app } = record.fact
+            && let Some(nodes) = proxies.get_mut(app.index())
+            && !nodes.contains(&node.0)
+        {
+            nodes.push(node.0);
+        }
+    }
+    let ready = series::ready_pods(trace, 0.0);
+    let app = |(ready, proxies): (series::ReadyPods, Vec<u32>)| App {
+        name: escape(&ready.app),
+        ready: ready.steps.first().map_or(0, |(_, count)| *count),
+        proxies,
+    };
+    ready.into_iter().zip(proxies).map(app).collect()
+}
+
+fn summary_tables(outcome: &Outcome) -> Vec<Table> {
+    let row = |cells: &[&str]| cells.iter().map(|cell| (*cell).to_owned()).collect::<Vec<_>>();
+    let share = |(name, share): (&String, &Share)| {
+        vec![escape(name), count(share.sent), count(share.lost), format!("{:.3} s", share.exposed_s)]
+    };
+    let requests = &outcome.requests;
+    let mut users = vec![row(&["client group", "sent", "lost", "time at risk"])];
+    users.extend(requests.by_client.iter().map(share));
+    let mut causes = vec![row(&["cause", "requests"])];
+    causes.extend(requests.by_cause.iter().map(|(cause, lost)| vec![escape(cause), count(*lost)]));
+    if causes.len() == 1 {
+        causes.push(row(&["none", "0"]));
+    }
+    let upgrade = &outcome.upgrade;
+    let ended = match upgrade.result {
+        UpgradeResult::Completed => "completed",
+        UpgradeResult::Failed => "failed",
+        UpgradeResult::Stalled => "stalled",
+        UpgradeResult::Horizon => "still running",
+    };
+    let mut plan = vec![vec!["result".to_owned(), ended.to_owned()]];
+    plan.push(vec!["duration".to_owned(), clock(upgrade.seconds)]);
+    plan.extend(upgrade.blocker.iter().map(|why| vec!["blocked by".to_owned(), escape(why)]));
+    plan.push(vec!["pods moved".to_owned(), count(outcome.pods.moves)]);
+    plan.push(vec!["extra node-hours".to_owned(), format!("{:.2}", outcome.cost.extra_node_hours)]);
+    let mut control = Vec::new();
+    if let Some(etcd) = &outcome.etcd {
+        control.push(vec!["lowest etcd failure tolerance".to_owned(), etcd.min_margin.to_string()]);
+        control.push(vec!["time without etcd quorum".to_owned(), format!("{:.3} s", etcd.quorum_lost_s)]);
+        control.push(vec!["etcd leader changes".to_owned(), count(etcd.leader_changes)]);
+    } else {
+        control.push(row(&["etcd", "not observable"]));
+    }
+    control.push(vec!["API unavailable".to_owned(), format!("{:.3} s", outcome.api.unavailable_s)]);
+    control.push(vec!["longest API outage".to_owned(), format!("{:.3} s", outcome.api.longest_gap_s)]);
+    let table = |title, head, rows| Table { title, head, rows };
+    vec![
+        table("Requests", true, users),
+        table("Lost requests", true, causes),
+        table("Upgrade", false, plan),
+        table("Control plane", false, control),
+    ]
+}

@@ -1,0 +1,152 @@
+//! Stops a run early once it has recovered from its fault. When the cluster matches the fault-free run and the upgrade
+//! has moved on, the remainder is taken to be the same as in the fault-free run.
+
+use super::branch::{Begun, Held};
+use super::outcome::{Reason, Verdict};
+use super::simulation::{Finished, InternalError, LimitReached, Simulation, Watch};
+use super::state::{ClusterHealth, Granularity};
+use crate::base::{Span, Time};
+use crate::fault::PlanUnit;
+use crate::observe::laws::{self, Ending};
+use crate::scenario::Scenario;
+use crate::world::cluster::World;
+use crate::world::messages::fact::StepPhase;
+
+/// A fault-free reference run: the cluster state at the start of each upgrade phase, and at the end.
+#[derive(Clone, Debug)]
+pub struct Calm {
+    phases: Vec<(PlanUnit, StepPhase, ClusterHealth)>,
+    end: World,
+}
+
+impl Calm {
+    /// Records the fault-free run of a scenario with this seed. Returns `None` if it cannot serve as a reference: it
+    /// fails or puts requests at risk, or the scenario has its own faults, rollouts, custom invariants or API downtime
+    /// limits.
+    ///
+    /// # Errors
+    /// If a simulator self-check fails.
+    pub fn of(plan: &Scenario, seed: u64) -> Result<Option<Calm>, InternalError> {
+        Calm::with_granularity(plan, seed, Granularity::Machines, Watch::default())
+    }
+
+    /// Records the fault-free run. `grain` sets how closely a faulted run must match it to count as recovered.
+    pub(crate) fn with_granularity(
+        plan: &Scenario,
+        seed: u64,
+        grain: Granularity,
+        watch: Watch<'_>,
+    ) -> Result<Option<Calm>, InternalError> {
+        let objective = &plan.objective;
+        let sums = objective.max_api_gap.is_some() || objective.max_api_degraded.is_some();
+        if sums || !plan.rollouts.is_empty() || !plan.faults.is_empty() || !plan.own.laws().is_empty() {
+            return Ok(None);
+        }
+        let mut phases = Vec::new();
+        let mut run = Simulation::new(plan, seed, false)?;
+        while let Held::Phases(begun) = run.advance(plan, Time::NEVER)? {
+            run.report_progress(watch)?;
+            let named = begun.iter().filter_map(|begun| Some((begun.unit?, begun.phase)));
+            let state = ClusterHealth::of(&run, grain);
+            phases.extend(named.map(|(unit, phase)| (unit, phase, state.clone())));
+        }
+        let (ending, limit) = run.run_event_loop(plan, watch)?;
+        let end = run.world.clone();
+        let outcome = run.finish(plan, &ending, limit)?.outcome;
+        let clean =
+            outcome.verdict == Verdict::Holds && outcome.requests.lost == 0 && outcome.requests.exposed_s == 0.0;
+        Ok(clean.then_some(Calm { phases, end }))
+    }
+
+    fn matches_at_phase(&self, begun: &Begun, run: &Simulation) -> bool {
+        let same = |(unit, phase, _): &&(PlanUnit, StepPhase, ClusterHealth)| {
+            Some(*unit) == begun.unit && *phase == begun.phase
+        };
+        self.phases.iter().find(same).is_some_and(|(_, _, state)| state.is_met_by(run))
+    }
+}
+
+/// Whether a violation stems from past events, and so remains valid when the run is stopped early.
+fn is_final_violation(reason: &Reason) -> bool {
+    [laws::ETCD_QUORUM, laws::NO_EXPOSURE, laws::NO_LOSS].contains(&reason.law.as_str())
+}
+
+impl Simulation {
+    /// Runs until the cluster has recovered from its faults and matches `calm`, or else to the end. Also returns
+    /// whether the run stopped early.
+    ///
+    /// # Errors
+    /// If a simulator self-check fails, or [`Watch::stop`] is set.
+    pub fn follow(self, scenario: &Scenario, calm: &Calm, watch: Watch<'_>) -> Result<(Finished, bool), InternalError> {
+        let whole = self.clone();
+        match self.run_until_recovered(scenario, calm, watch)? {
+            Some(ended) => Ok(ended),
+            None => Ok((whole.complete(scenario, watch)?, false)),
+        }
+    }
+
+    /// Like `follow`, but returns `None` instead of repeating the whole run if the partial run is inconclusive.
+    pub(crate) fn run_until_recovered(
+        mut self,
+        scenario: &Scenario,
+        calm: &Calm,
+        watch: Watch<'_>,
+    ) -> Result<Option<(Finished, bool)>, InternalError> {
+        if self.is_fault_ineffective(scenario, calm)? {
+            return self.stop_early(scenario);
+        }
+        let mut since: Option<(PlanUnit, Time)> = None;
+        while let Held::Phases(begun) = self.advance(scenario, Time::NEVER)? {
+            self.report_progress(watch)?;
+            let over = !self.is_exposed() && !self.has_active_faults(calm);
+            let now = self.world.now();
+            let goes_on = |(first, at): (PlanUnit, Time), unit| first != unit || at < now;
+            for (unit, begun) in begun.iter().filter_map(|begun| Some((begun.unit?, begun))) {
+                match since {
+                    _ if !over || !calm.matches_at_phase(begun, &self) => since = None,
+                    None => since = Some((unit, now)),
+                    // The upgrade has reached a later step, and the cluster still matches the fault-free run.
+                    Some(step) if goes_on(step, unit) => return self.stop_early(scenario),
+                    Some(_) => {}
+                }
+            }
+        }
+        Ok(Some((self.complete(scenario, watch)?, false)))
+    }
+
+    /// Whether the run's only fault fires next and has no effect, because its target is absent or the rest of the
+    /// upgrade never encounters it. Such a run needs no recovery. May advance the run past the injection.
+    fn is_fault_ineffective(&mut self, scenario: &Scenario, calm: &Calm) -> Result<bool, InternalError> {
+        let Some((at, strike)) = self.faults.sole_pending_fault(&self.world) else { return Ok(false) };
+        let is_idle = match strike.repair {
+            Some(mends) => self.world.is_fault_inert(mends, &calm.end),
+            None => self.world.is_noop_fault(strike.disturbance),
+        };
+        if !is_idle || self.world.effects().queue.next_time() != Some(at) {
+            return Ok(false);
+        }
+        let events = self.events;
+        self.advance(scenario, at + Span::nanos(1))?;
+        // Another event at the same instant may have given the fault a target.
+        Ok(self.events == events + 1 && !self.has_active_faults(calm))
+    }
+
+    /// Ends the run now and evaluates it. `None` if the partial run is inconclusive.
+    fn stop_early(mut self, scenario: &Scenario) -> Result<Option<(Finished, bool)>, InternalError> {
+        self.end_at(self.world.now())?;
+        let ended = self.finish(scenario, &Ending::Completed, LimitReached::None)?;
+        let told = match ended.outcome.verdict {
+            Verdict::Holds => true,
+            Verdict::Refuted => ended.outcome.reasons.iter().all(is_final_violation),
+            Verdict::Undecided => false,
+        };
+        Ok(told.then_some((ended, true)))
+    }
+
+    /// Whether the faults can still affect the run. A repair without effect does not count. Stale conntrack entries do,
+    /// because they drop requests once source ports are reused.
+    fn has_active_faults(&self, calm: &Calm) -> bool {
+        self.faults.has_effective_pending(|mends| self.world.is_fault_inert(mends, &calm.end))
+            || self.world.traffic().has_pending_conntrack_changes(self.world.now())
+    }
+}

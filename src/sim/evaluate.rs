@@ -1,0 +1,391 @@
+//! Evaluates a finished run: its statistics, violated invariants and verdict.
+
+use std::collections::BTreeMap;
+
+use super::end_state;
+use super::evidence::{self, EvidenceByWorkload};
+use super::outcome::*;
+use super::simulation::{LimitReached, Simulation};
+use crate::base::{CollectMap, Id, Span, Time};
+use crate::observe::figures::StepSpan;
+use crate::observe::laws::{self, Breach, Ending, Evidence};
+use crate::observe::own::Shown;
+use crate::observe::tell;
+use crate::observe::trace::{Record, Trace};
+use crate::scenario::Scenario;
+use crate::strategy::none::NONE;
+use crate::strategy::pdb_checks::unsatisfiable_pdb_error;
+use crate::world::ids::{MasterId, ProbeId};
+use crate::world::messages::fact::{Fact, Loss, Unit};
+use crate::world::spec::{PlaneProbeSpec, Spec};
+use crate::world::store::ApiError;
+
+/// Builds the outcome of a run. The caller fills in the upgrade's steps.
+pub(super) fn build_outcome(
+    scenario: &Scenario,
+    run: &Simulation,
+    ending: &Ending,
+    limit: LimitReached,
+    digest: String,
+    seed: u64,
+    trace: Option<&Trace>,
+) -> Outcome {
+    let requests = request_figures(run);
+    let workloads = evidence::collect(run, ending);
+    let (mut reasons, mut open) =
+        (violated_invariants(scenario, run, ending, &requests, &workloads, trace), Vec::new());
+    for (law, shown) in run.own.shown(run.world.now()) {
+        match shown {
+            Shown::Broken(breach) => reasons.push(violation_reason(law, breach, trace)),
+            Shown::NotExercised(breach) => open.push(violation_reason(law, breach, trace)),
+        }
+    }
+    let upgrade = upgrade_summary(scenario, run, ending);
+    reasons.extend(duration_violation(scenario, run, ending, &upgrade));
+    open.extend(limit_reason(scenario, run, ending, limit));
+    let verdict = match (reasons.is_empty(), open.is_empty()) {
+        (false, _) => Verdict::Refuted,
+        (true, false) => Verdict::Undecided,
+        (true, true) => Verdict::Holds,
+    };
+    reasons.extend(open);
+    let now = run.world.now();
+    let figures = &run.figures;
+    Outcome {
+        schema: 1,
+        scenario: ScenarioId { name: scenario.name.clone(), hash: scenario.hash.clone() },
+        model_version: super::MODEL_VERSION.to_owned(),
+        seed,
+        strategy: scenario.strategy.name().to_owned(),
+        presets: scenario.presets.clone(),
+        never_struck: run.faults.never_fired(&run.world),
+        faults_fired: if run.brief { Vec::new() } else { run.faults.fired(&run.world, run.drivers.ended_at()) },
+        existing_problems: run.existing_problems.to_vec(),
+        scaled_to_zero: scenario.spec.apps.iter().filter(|app| app.replicas == 0).map(|app| app.name.clone()).collect(),
+        impact: run.impact(),
+        verdict,
+        reasons,
+        findings: Vec::new(),
+        safe_workloads: Vec::new(),
+        workloads,
+        caveats: super::caveats::Caveats::default(),
+        next: Vec::new(),
+        next_command: Vec::new(),
+        upgrade,
+        requests,
+        etcd: (!scenario.spec.control_plane.managed).then(|| etcd_figures(run, now)),
+        restores: figures.restores.iter().map(restore_figures).collect(),
+        api: api_figures(run),
+        probes: probe_figures(run),
+        pods: pod_figures(run),
+        cost: Cost { extra_node_hours: end_state::hours(run.world.cloud().extra_machine_time(now)) },
+        peak_extra_nodes: run.world.cloud().peak_extra_nodes().into(),
+        extra_cost: end_state::extra_cost(scenario, &run.world),
+        final_nodes: if run.brief { Vec::new() } else { end_state::final_nodes(&run.world) },
+        skew_violations: figures.skew.0,
+        pdb_violations: figures.budget.0,
+        events: run.events,
+        sim_seconds: now.secs_f64(),
+        digest,
+    }
+}
+
+fn api_figures(run: &Simulation) -> ApiFigures {
+    let (gone, gap, _) = run.figures.api_gone.figures(run.world.now());
+    let (degraded, _, _) = run.figures.api_degraded.figures(run.world.now());
+    ApiFigures {
+        unavailable_s: gone.as_secs_f64(),
+        longest_gap_s: gap.as_secs_f64(),
+        degraded_s: degraded.as_secs_f64(),
+        errors: run.figures.api_errors,
+    }
+}
+
+fn restore_figures(fact: &(Time, Fact)) -> RestoreFigures {
+    let (at, Fact::Restored { age, writes, gone, back, nodes }) = *fact else { return RestoreFigures::default() };
+    RestoreFigures {
+        at_s: at.secs_f64(),
+        snapshot_age_s: age.as_secs_f64(),
+        lost_writes: writes,
+        pods_gone: gone.into(),
+        pods_back: back.into(),
+        nodes_gone: nodes.into(),
+    }
+}
+
+/// The label of requests that go to the API's load balancer.
+const LOAD_BALANCER: &str = "load-balancer";
+
+fn probe_figures(run: &Simulation) -> BTreeMap<String, BTreeMap<String, ProbeFigures>> {
+    let seconds = |times: (Time, Time)| [times.0.secs_f64(), times.1.secs_f64()];
+    let series = |probe: ProbeId, target: Option<MasterId>| {
+        let counted = run.figures.probed.of(probe, target);
+        let in_flight = run.world.probes().in_flight(probe, target);
+        ProbeFigures {
+            sent: counted.ok + counted.failed + in_flight,
+            ok: counted.ok,
+            failed: counted.failed,
+            in_flight,
+            slow: counted.slow,
+            slowest_s: counted.slowest.as_secs_f64(),
+            longest_ok_gap_s: counted.longest_gap.map(|(gap, since)| [gap.as_secs_f64(), since.secs_f64()]),
+            failed_sent_s: counted.failed_sent.map(seconds),
+            fail_after_s: counted.fail_after.as_secs_f64(),
+        }
+    };
+    let spec = run.world.spec();
+    let of_probe = |(probe, asked): (ProbeId, &PlaneProbeSpec)| {
+        let label = |target: Option<MasterId>| {
+            target.map_or(LOAD_BALANCER.to_owned(), |master| format!("master-{}", master.index() + 1))
+        };
+        let targets = asked.targets(spec.control_plane.replicas).into_iter();
+        (asked.name.clone(), targets.map(|target| (label(target), series(probe, target))).collect())
+    };
+    spec.probes.entries().map(of_probe).collect_map()
+}
+
+/// Converts an invariant violation to a `Reason`, with its causal chain if there is a trace.
+fn violation_reason(law: &str, breach: Breach, trace: Option<&Trace>) -> Reason {
+    let at_s = breach.first.at.secs_f64();
+    let cause = trace.map(|trace| causal_chain(law, breach.first.event, trace)).unwrap_or_default();
+    Reason { law: law.to_owned(), at_s, message: breach.message, cause }
+}
+
+/// The violations of the built-in invariants that the scenario checks.
+fn violated_invariants(
+    scenario: &Scenario,
+    run: &Simulation,
+    ending: &Ending,
+    requests: &Requests,
+    workloads: &EvidenceByWorkload,
+    trace: Option<&Trace>,
+) -> Vec<Reason> {
+    let now = run.world.now();
+    let charged = evidence::counted_losses(scenario, run, workloads, requests.lost);
+    let evidence = Evidence {
+        figures: &run.figures,
+        exposed: charged.at_risk,
+        lost: charged.lost,
+        ending: (ending, run.figures.last_progress),
+        end: now,
+        etcd_visible: !scenario.spec.control_plane.managed,
+        spec: &scenario.spec,
+    };
+    let asked = laws::CATALOG.iter().filter(|law| scenario.objective.laws.contains(&law.name()));
+    let mut reasons: Vec<Reason> = asked
+        .filter_map(|law| (law.judge)(&evidence, &scenario.objective).map(|breach| (law, breach)))
+        .filter(|(law, _)| law.name() != laws::AVAILABILITY || !evidence::is_unavailability_accepted(scenario, run))
+        .map(|(law, breach)| violation_reason(law.name(), breach, trace))
+        .collect();
+    if reasons.iter().any(|reason| reason.law == laws::NO_LOSS) {
+        reasons.retain(|reason| reason.law != laws::NO_LOSS);
+        reasons.extend(loss_reasons(run, requests, trace));
+    }
+    reasons
+}
+
+/// The simulation limit (time or events) that the run reached, if any.
+fn limit_reason(scenario: &Scenario, run: &Simulation, ending: &Ending, limit: LimitReached) -> Option<Reason> {
+    let message = match limit {
+        LimitReached::None => return None,
+        LimitReached::Horizon => format!(
+            "the simulated time limit of {} (limits.horizon) was reached before the upgrade finished",
+            scenario.spec.horizon
+        ),
+        LimitReached::Events => {
+            format!("the limit of {} simulation events (limits.events) was reached", scenario.limits.events)
+        }
+    };
+    let waits = match ending {
+        Ending::Horizon(why) if !why.is_empty() => format!("; last blocker: {why}"),
+        Ending::Horizon(_) | Ending::Completed | Ending::Failed(_) | Ending::Stalled(_) => String::new(),
+    };
+    let (law, at_s, message) = (LIMIT.to_owned(), run.world.now().secs_f64(), format!("{message}{waits}"));
+    Some(Reason { law, at_s, message, cause: Vec::new() })
+}
+
+/// The chain of events that led to an invariant's first violation.
+fn causal_chain(law: &str, event: u64, trace: &Trace) -> Vec<String> {
+    tell::chain(trace, |record| record.event == event && laws::shows(law, &record.fact))
+}
+
+/// One `Reason` per cause of lost requests, each with the chain of events behind its first loss.
+fn loss_reasons(run: &Simulation, requests: &Requests, trace: Option<&Trace>) -> Vec<Reason> {
+    let reason = |kind: Loss| {
+        let message = requests.loss_message(kind)?;
+        let first = run.figures.first_lost[kind as usize]?;
+        let shows = |record: &Record| matches!(record.fact, Fact::RequestsLost { loss, .. } if loss == kind);
+        Some(Reason {
+            law: laws::NO_LOSS.to_owned(),
+            at_s: first.at.secs_f64(),
+            message,
+            cause: trace.map(|trace| tell::chain(trace, shows)).unwrap_or_default(),
+        })
+    };
+    Loss::ALL.into_iter().filter_map(reason).collect()
+}
+
+fn request_figures(run: &Simulation) -> Requests {
+    let spec = run.world.spec();
+    let first = run.figures.first_lost.iter().flatten().map(|first| first.at).min();
+    let mut all = Requests { first_lost_s: first.map(Time::secs_f64), ..Requests::default() };
+    for (group, ledger) in run.world.traffic().ledgers().entries() {
+        let asked = &spec.groups[group];
+        let app = &spec.apps[asked.app];
+        let lost = ledger.lost_in_all();
+        all.sent += ledger.sent;
+        all.ok += ledger.ok;
+        all.lost += lost;
+        all.abandoned += ledger.abandoned;
+        all.in_flight += ledger.in_flight;
+        all.attempts += ledger.attempts;
+        all.expected_lost += ledger.expected_lost;
+        all.longest_outage_s = all.longest_outage_s.max(ledger.longest_outage.as_secs_f64());
+        all.latency_s.p50 = all.latency_s.p50.max(ledger.latency.p50.as_secs_f64());
+        all.latency_s.p99 = all.latency_s.p99.max(ledger.latency.p99.as_secs_f64());
+        all.latency_s.max = all.latency_s.max.max(ledger.latency.max.as_secs_f64());
+        let mut share = Share {
+            sent: ledger.sent,
+            ok: ledger.ok,
+            lost,
+            abandoned: ledger.abandoned,
+            in_flight: ledger.in_flight,
+            expected_lost: ledger.expected_lost,
+            exposed_s: ledger.exposed.as_secs_f64(),
+            longest_outage_s: ledger.longest_outage.as_secs_f64(),
+            by_cause: BTreeMap::new(),
+        };
+        for loss in Loss::ALL {
+            let count = ledger.lost_by(loss);
+            if count > 0 {
+                share.by_cause.insert(loss.name().to_owned(), count);
+                *all.by_cause.entry(loss.name().to_owned()).or_default() += count;
+            }
+        }
+        if !run.brief {
+            add_request_counts(all.by_app.entry(app.name.clone()).or_default(), &share);
+            all.by_client.insert(format!("{}/{}", app.name, asked.name), share);
+        }
+    }
+    all.exposed_s = run.figures.exposed.total(run.world.now()).as_secs_f64();
+    all
+}
+
+fn add_request_counts(whole: &mut Share, part: &Share) {
+    whole.sent += part.sent;
+    whole.ok += part.ok;
+    whole.lost += part.lost;
+    whole.abandoned += part.abandoned;
+    whole.in_flight += part.in_flight;
+    whole.expected_lost += part.expected_lost;
+    whole.exposed_s = whole.exposed_s.max(part.exposed_s);
+    whole.longest_outage_s = whole.longest_outage_s.max(part.longest_outage_s);
+    for (cause, count) in &part.by_cause {
+        *whole.by_cause.entry(cause.clone()).or_default() += count;
+    }
+}
+
+fn etcd_figures(run: &Simulation, now: Time) -> EtcdFigures {
+    let quorum = &run.figures.quorum;
+    let (lost, _, breaks) = quorum.broken.figures(now);
+    let (leaderless, _, _) = quorum.leaderless.figures(now);
+    EtcdFigures {
+        quorum_breaks: breaks,
+        quorum_lost_s: lost.as_secs_f64(),
+        leader_changes: quorum.leader_changes,
+        no_leader_s: leaderless.as_secs_f64(),
+        min_margin: quorum.margin_min,
+        min_members: u64::from(quorum.up_min),
+    }
+}
+
+fn pod_figures(run: &Simulation) -> PodFigures {
+    let names = run.world.spec().apps.iter().map(|app| app.name.clone());
+    let ready = run.figures.apps.iter().map(|app| u64::from(app.healthy_min));
+    PodFigures {
+        moves: run.figures.moves(),
+        max_moves_of_one: run.figures.apps.iter().map(|app| app.moves_max).max().unwrap_or(0),
+        min_ready: if run.brief { BTreeMap::new() } else { names.zip(ready).collect() },
+    }
+}
+
+fn upgrade_summary(scenario: &Scenario, run: &Simulation, ending: &Ending) -> Upgrade {
+    let (result, blocker) = match ending {
+        Ending::Completed => (UpgradeResult::Completed, None),
+        Ending::Failed(why) => (UpgradeResult::Failed, Some(why.clone())),
+        Ending::Stalled(why) => (UpgradeResult::Stalled, Some(why.clone())),
+        Ending::Horizon(why) => (UpgradeResult::Horizon, Some(why.clone())),
+    };
+    let remarks = run.drivers.log_messages().into_iter().map(|(at, text)| Remark { at_s: at.secs_f64(), text });
+    let pdb_block = blocker.as_deref().and_then(|blocker| pdb_block(run, blocker));
+    let rollback = run.drivers.ended_at().and_then(|end| end_state::rollback_duration(&run.figures, end));
+    let window = run.drivers.maintenance_window();
+    let is_behind = result != UpgradeResult::Completed && end_state::must_upgrade(scenario);
+    Upgrade {
+        result,
+        seconds: upgrade_duration(scenario, run, ending).as_secs_f64(),
+        blocker,
+        outdated_nodes: if is_behind { end_state::outdated_nodes(&run.world) } else { 0 },
+        rolled_back: rollback.is_some(),
+        rollback_s: rollback.map(Span::as_secs_f64),
+        maintenance_windows: window.and_then(|window| end_state::windows_used(&run.figures, window)),
+        steps: Vec::new(),
+        remarks: remarks.collect(),
+        pdb_block,
+    }
+}
+
+/// The time from the start of the upgrade tool until its last progress, or until a simulation limit.
+fn upgrade_duration(scenario: &Scenario, run: &Simulation, ending: &Ending) -> Span {
+    let end = match ending {
+        Ending::Completed | Ending::Failed(_) | Ending::Stalled(_) => run.figures.last_progress,
+        Ending::Horizon(_) => run.world.now(),
+    };
+    end.since(Time::ZERO + scenario.strategy.start())
+}
+
+/// The violation of `objective.max_duration`, if any. The limit is checked with the completion invariant.
+fn duration_violation(scenario: &Scenario, run: &Simulation, ending: &Ending, upgrade: &Upgrade) -> Option<Reason> {
+    let is_checked =
+        scenario.objective.laws.contains(&laws::COMPLETION) && !std::ptr::eq(scenario.strategy.entry, &NONE);
+    let took = upgrade_duration(scenario, run, ending);
+    let most = scenario.max_duration.filter(|most| is_checked && took > *most)?;
+    let took = Span::secs(took.as_nanos().div_ceil(Span::secs(1).as_nanos()));
+    let verb = if upgrade.result == UpgradeResult::Horizon { "was still running after" } else { "took" };
+    let windows = upgrade.maintenance_windows.filter(|windows| *windows > 1);
+    let windows = windows.map_or(String::new(), |windows| format!(" and {windows} maintenance windows"));
+    Some(Reason {
+        law: DURATION.to_owned(),
+        at_s: (Time::ZERO + scenario.strategy.start() + most).secs_f64(),
+        message: format!("the upgrade {verb} {took}{windows}; max_duration allows {most}"),
+        cause: Vec::new(),
+    })
+}
+
+/// How PodDisruptionBudgets blocked an upgrade that ended with this blocker, if they did.
+fn pdb_block(run: &Simulation, blocker: &str) -> Option<PdbBlock> {
+    // A tool that fails at once never waits, so its error is the only evidence.
+    let overlapping = blocker.contains(ApiError::SeveralBudgets.name());
+    let rejected = unsatisfiable_pdb_error(run.world.spec()).is_some_and(|error| blocker.contains(&error));
+    overlapping
+        .then_some(PdbBlock::Overlapping)
+        .or_else(|| rejected.then_some(PdbBlock::Exhausted))
+        .or_else(|| run.drivers.pdb_block())
+}
+
+/// Converts upgrade phases to their reported form. `labels` holds the node names, indexed by node id.
+pub(super) fn labeled_steps(steps: &[StepSpan], labels: &[&str], spec: &Spec) -> Vec<Step> {
+    let label = |unit: Unit| match unit {
+        Unit::Node(node) => labels.get(node.index()).copied().unwrap_or_default().to_owned(),
+        Unit::Pool(pool) => spec.pools[pool].name.clone(),
+        Unit::Masters => "masters".to_owned(),
+        Unit::Cluster => "cluster".to_owned(),
+    };
+    let named = steps.iter().map(|step| Step {
+        unit: label(step.unit),
+        phase: step.phase.name().to_owned(),
+        start_s: step.start.secs_f64(),
+        end_s: step.end.map(Time::secs_f64),
+    });
+    named.collect()
+}

@@ -1,0 +1,179 @@
+//! Simulated scheduling for actors such as the autoscaler: runs the scheduler's filters on the reported cluster state.
+//! There is no scoring, so this tells whether a pod fits, not where the scheduler would place it.
+
+use crate::world::ids::{AppId, NodeId, PodId, PoolId, ZoneId};
+use crate::world::messages::reported::Reported;
+use crate::world::spec::{Capacity, ClusterView, NodeSite, PodCount, PodFilter, Spec};
+use crate::world::store::NodeReady;
+
+/// The free capacity and the pods of one existing or upcoming node.
+#[derive(Clone, Debug)]
+pub(super) struct NodeCapacity {
+    /// `None` for an upcoming node that has not registered yet.
+    pub(super) node: Option<NodeId>,
+    pool: Option<PoolId>,
+    zone: ZoneId,
+    capacity: Capacity,
+    /// Unrequested CPU in millicores. The next two fields are unrequested memory in MiB and free pod slots.
+    cpu: u32,
+    memory: u32,
+    pods: u32,
+    /// Whether the node is schedulable: Ready, not cordoned and not tainted.
+    open: bool,
+    /// Number of pods of each workload, excluding terminating pods.
+    apps: Vec<(AppId, u32)>,
+}
+
+/// A snapshot of all nodes and their pods, for simulated scheduling.
+#[derive(Clone, Debug)]
+pub(super) struct SchedulingSnapshot {
+    pub(super) rooms: Vec<NodeCapacity>,
+}
+
+/// Returns the used fraction of a resource, given its free and total amounts, scaled so that `whole` means fully used.
+fn used_fraction((free, all): (u32, u32), whole: u64) -> u32 {
+    let used = u64::from(all - free.min(all)) * whole;
+    used.checked_div(u64::from(all)).unwrap_or(0) as u32
+}
+
+impl NodeCapacity {
+    fn empty(node: Option<NodeId>, pool: Option<PoolId>, zone: ZoneId, seen: &Reported<'_>) -> NodeCapacity {
+        let capacity = seen.store().layout().capacity(seen.spec, NodeSite { node, pool, zone });
+        let Capacity { cpu, memory, pods } = capacity;
+        NodeCapacity { node, pool, zone, capacity, cpu, memory, pods, open: true, apps: Vec::new() }
+    }
+
+    fn topology(&self) -> NodeSite {
+        NodeSite { node: self.node, pool: self.pool, zone: self.zone }
+    }
+
+    fn pod_count(&self, app: AppId) -> u32 {
+        self.apps.iter().find(|(other, _)| *other == app).map_or(0, |(_, count)| *count)
+    }
+
+    fn add_pod(&mut self, app: AppId, lives: bool, spec: &Spec) {
+        let asked = &spec.apps[app];
+        self.cpu = self.cpu.saturating_sub(asked.cpu);
+        self.memory = self.memory.saturating_sub(asked.memory);
+        self.pods = self.pods.saturating_sub(1);
+        if !lives {
+            return;
+        }
+        match self.apps.iter_mut().find(|(other, _)| *other == app) {
+            Some((_, count)) => *count += 1,
+            None => self.apps.push((app, 1)),
+        }
+    }
+
+    /// Returns the node's utilization in thousandths: the larger of its requested CPU and memory fractions.
+    pub(super) fn utilization(&self) -> u32 {
+        let Capacity { cpu, memory, .. } = self.capacity;
+        used_fraction((self.cpu, cpu), 1000).max(used_fraction((self.memory, memory), 1000))
+    }
+
+    /// Returns the node's requested CPU, memory and pod count as percentages of its capacity.
+    pub(super) fn requested_percentages(&self) -> [u32; 3] {
+        let Capacity { cpu, memory, pods } = self.capacity;
+        [
+            used_fraction((self.cpu, cpu), 100),
+            used_fraction((self.memory, memory), 100),
+            used_fraction((self.pods, pods), 100),
+        ]
+    }
+
+    /// Whether new pods can be scheduled on the node.
+    pub(super) fn is_schedulable(&self) -> bool {
+        self.open
+    }
+}
+
+impl ClusterView for &SchedulingSnapshot {
+    /// An index into `rooms`.
+    type Host = usize;
+
+    fn hosts(&self) -> impl Iterator<Item = usize> {
+        0..self.rooms.len()
+    }
+    fn site(&self, host: usize) -> NodeSite {
+        self.rooms[host].topology()
+    }
+    fn pod_count(&self, app: AppId, host: usize) -> PodCount {
+        let live = self.rooms[host].pod_count(app);
+        PodCount { all: live, live }
+    }
+}
+
+impl SchedulingSnapshot {
+    /// Takes a snapshot of the nodes and pods that the API server currently reports.
+    pub(super) fn of(seen: &Reported<'_>) -> SchedulingSnapshot {
+        let mut rooms = Vec::new();
+        for (node, machine) in seen.instances() {
+            let Some(object) = seen.node(node) else { continue };
+            let mut room = NodeCapacity::empty(Some(node), machine.pool, machine.zone, seen);
+            let tainted = object.no_schedule || object.no_execute.is_some();
+            room.open = object.ready == NodeReady::True && !object.unschedulable && !tainted;
+            for pod in seen.pods_on(node).iter().filter_map(|pod| seen.pod(*pod)) {
+                room.add_pod(pod.app, pod.is_live(), seen.spec);
+            }
+            rooms.push(room);
+        }
+        SchedulingSnapshot { rooms }
+    }
+
+    /// Adds an empty upcoming node in the given pool and zone.
+    pub(super) fn add_upcoming_node(&mut self, pool: PoolId, zone: ZoneId, seen: &Reported<'_>) {
+        self.rooms.push(NodeCapacity::empty(None, Some(pool), zone, seen));
+    }
+
+    /// Marks a node as schedulable because it is expected to become Ready soon.
+    pub(super) fn mark_schedulable(&mut self, node: NodeId) {
+        self.rooms.iter_mut().filter(|room| room.node == Some(node)).for_each(|room| room.open = true);
+    }
+
+    /// Places a pod of `app` on the first node where it fits. Returns false if there is none.
+    pub(super) fn place_pod(&mut self, app: AppId, seen: &Reported<'_>) -> bool {
+        let Some(at) = self.find_fitting_node(app, None, seen) else { return false };
+        self.rooms[at].add_pod(app, true, seen.spec);
+        true
+    }
+
+    /// Whether a pod of `app` fits on a node other than `node`.
+    pub(super) fn fits_elsewhere(&self, app: AppId, node: NodeId, seen: &Reported<'_>) -> bool {
+        self.find_fitting_node(app, Some(node), seen).is_some()
+    }
+
+    fn find_fitting_node(&self, app: AppId, not: Option<NodeId>, seen: &Reported<'_>) -> Option<usize> {
+        let (spec, layout) = (seen.spec, seen.store().layout());
+        let (asked, rules) = (&spec.apps[app], layout.pod_rules(spec, app));
+        let others = PodFilter::new(spec, layout, app, &rules, self);
+        self.hosts().find(|host| {
+            let room = &self.rooms[*host];
+            let enough = room.cpu >= asked.cpu && room.memory >= asked.memory && room.pods > 0;
+            let elsewhere = not.is_none() || room.node != not;
+            enough
+                && elsewhere
+                && room.open
+                && layout.node_allows(spec, app, room.topology())
+                && others.first_conflict(*host).is_none()
+        })
+    }
+
+    /// Whether all of `pods` fit on nodes other than `node`. If so, moves them in the snapshot and marks `node`
+    /// unschedulable.
+    pub(super) fn try_move_pods_off(&mut self, node: NodeId, pods: &[AppId], seen: &Reported<'_>) -> bool {
+        let mut tried = self.clone();
+        let Some(room) = tried.rooms.iter_mut().find(|room| room.node == Some(node)) else { return false };
+        (room.open, room.apps) = (false, Vec::new());
+        let all = pods.iter().all(|app| tried.place_pod(*app, seen));
+        if all {
+            *self = tried;
+        }
+        all
+    }
+}
+
+/// Returns the workload of each pod that must be rescheduled if `node` is removed. DaemonSet pods are excluded.
+pub(super) fn pods_to_move(node: NodeId, seen: &Reported<'_>) -> Vec<AppId> {
+    let live = |pod: &PodId| seen.pod(*pod).filter(|object| object.is_live()).map(|object| object.app);
+    seen.pods_on(node).iter().filter_map(live).filter(|app| !seen.spec.apps[*app].is_daemon()).collect()
+}

@@ -1,0 +1,280 @@
+//! The replacement of one instance by kOps: cordon, remove from load balancers, drain, terminate and wait for the
+//! interval.
+//!
+//! Source: kops `pkg/instancegroups/instancegroups.go`, `drainTerminateAndWait` and `drainNode`.
+
+use std::fmt;
+
+use super::settings::Settings;
+use crate::base::{Span, Time};
+use crate::strategy::actor::{NotYet, Poll};
+use crate::strategy::drain::{Drain, DrainSettings, Drained};
+use crate::strategy::turn::Turn;
+use crate::world::ids::{MasterId, NodeId};
+use crate::world::messages::command::Command;
+use crate::world::messages::fact::{StepPhase, Unit};
+use crate::world::store::ApiError;
+
+/// Polling interval while waiting for a load balancer to deregister an instance. kOps drains the node only once the
+/// target is unused. Source: kops `upup/pkg/fi/cloudup/awsup/aws_cloud.go`, `deregisterInstanceFromTargetGroup`.
+const DEREGISTRATION_POLL: Span = Span::secs(5);
+
+/// Why an instance group's rolling update failed. The variant determines whether kOps continues with other groups.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum RollingUpdateError {
+    /// A drain, cordon, taint or label request failed; kOps abandons the instance group.
+    Drain(String),
+    /// Cluster validation failed.
+    Validation(String),
+}
+
+impl RollingUpdateError {
+    /// Whether this error stops the whole update even when it occurs in a worker group (kops `exitableError`).
+    pub(super) fn stops_whole_update(&self) -> bool {
+        match self {
+            RollingUpdateError::Drain(_) => false,
+            RollingUpdateError::Validation(_) => true,
+        }
+    }
+}
+
+impl fmt::Display for RollingUpdateError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            RollingUpdateError::Drain(text) | RollingUpdateError::Validation(text) => f.write_str(text),
+        }
+    }
+}
+
+/// An instance to replace, as it was when kOps listed the instance groups.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct SelectedInstance {
+    pub(super) node: NodeId,
+    pub(super) label: String,
+    /// Whether the instance had a Node object. Without one, the drain is skipped.
+    pub(super) registered: bool,
+}
+
+/// The state machine that drains and terminates one instance.
+#[derive(Clone, Debug)]
+pub(super) struct InstanceUpdate {
+    machine: SelectedInstance,
+    interval: Span,
+    phase: Option<StepPhase>,
+    terminated: bool,
+    stage: State,
+}
+
+#[derive(Clone, Debug)]
+enum State {
+    Begin,
+    Cordon(u32),
+    Exclude(u32),
+    /// Waiting for the API load balancer to deregister the control-plane node.
+    Deregister {
+        master: MasterId,
+        since: Time,
+    },
+    Drain(Drain),
+    Settle {
+        until: Time,
+    },
+    Terminate,
+    Interval {
+        until: Time,
+    },
+    Over(Result<(), RollingUpdateError>),
+}
+
+impl InstanceUpdate {
+    pub(super) fn new(machine: SelectedInstance, interval: Span) -> InstanceUpdate {
+        InstanceUpdate { machine, interval, phase: None, terminated: false, stage: State::Begin }
+    }
+
+    /// Returns the instance being replaced.
+    pub(super) fn node(&self) -> NodeId {
+        self.machine.node
+    }
+
+    /// Returns the result once the instance has been processed.
+    pub(super) fn result(&self) -> Option<&Result<(), RollingUpdateError>> {
+        match &self.stage {
+            State::Over(result) => Some(result),
+            State::Begin
+            | State::Cordon(_)
+            | State::Exclude(_)
+            | State::Deregister { .. }
+            | State::Drain(_)
+            | State::Settle { .. }
+            | State::Terminate
+            | State::Interval { .. } => None,
+        }
+    }
+
+    /// Advances the instance's drain and termination as far as possible.
+    pub(super) fn step(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) {
+        while let Some(next) = self.next_state(settings, turn) {
+            self.stage = next;
+        }
+    }
+
+    fn next_state(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> Option<State> {
+        let now = turn.now();
+        match &mut self.stage {
+            State::Begin => Some(self.begin(settings, turn)),
+            State::Cordon(order) => {
+                let result = turn.answer(*order)?;
+                Some(self.on_cordoned(result, settings, turn))
+            }
+            State::Exclude(order) => {
+                let result = turn.answer(*order)?;
+                Some(self.on_excluded_from_lb(result, settings, turn))
+            }
+            State::Deregister { master, since } => {
+                let looks = Poll { phase: *since, period: DEREGISTRATION_POLL }.ticks_at(now);
+                (looks && !turn.seen.is_balanced(*master)).then(|| self.start_drain(settings, turn))
+            }
+            State::Drain(drain) => {
+                let drained = drain.step(turn)?;
+                Some(self.on_drained(&drained, settings, turn))
+            }
+            State::Settle { until } => (now >= *until).then_some(State::Terminate),
+            State::Terminate => Some(self.terminate(turn)),
+            State::Interval { until } => {
+                let over = now >= *until;
+                over.then(|| {
+                    self.enter_phase(None, turn);
+                    State::Over(Ok(()))
+                })
+            }
+            State::Over(_) => None,
+        }
+    }
+
+    fn begin(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> State {
+        if settings.cloudonly || !self.machine.registered {
+            return State::Terminate;
+        }
+        self.enter_phase(Some(StepPhase::Cordoned), turn);
+        State::Cordon(turn.give(Command::Cordon(self.machine.node)))
+    }
+
+    fn on_cordoned(&mut self, result: Result<(), ApiError>, settings: &Settings, turn: &mut Turn<'_, '_>) -> State {
+        match result {
+            // A node that no longer exists needs no drain.
+            Err(ApiError::NotFound) => State::Terminate,
+            Err(error) => self.on_drain_failed(&format!("error cordoning node: {}", error.name()), settings, turn),
+            Ok(()) if settings.era.deregisters => {
+                State::Exclude(turn.give(Command::ExcludeFromBalancers(self.machine.node)))
+            }
+            Ok(()) => self.start_drain(settings, turn),
+        }
+    }
+
+    fn on_excluded_from_lb(
+        &mut self,
+        result: Result<(), ApiError>,
+        settings: &Settings,
+        turn: &mut Turn<'_, '_>,
+    ) -> State {
+        if let Err(error) = result
+            && error != ApiError::NotFound
+        {
+            return self.on_drain_failed(
+                &format!("error excluding node from load balancer: {}", error.name()),
+                settings,
+                turn,
+            );
+        }
+        // Worker groups have no load balancer of their own; Service load balancers honor the exclusion label. A single
+        // API server must stay reachable, or its own node could not be drained (kops issue 14172).
+        let deregisters = settings.deregister_control_plane && turn.seen.spec.control_plane.replicas > 1;
+        if let Some(master) = turn.seen.instance(self.machine.node).master.filter(|_| deregisters) {
+            self.enter_phase(Some(StepPhase::Detaching), turn);
+            turn.give(Command::DeregisterServer(master));
+            return State::Deregister { master, since: turn.now() };
+        }
+        self.start_drain(settings, turn)
+    }
+
+    fn start_drain(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> State {
+        self.enter_phase(Some(StepPhase::Draining), turn);
+        let how = DrainSettings { timeout: settings.drain_timeout, ..DrainSettings::new() };
+        State::Drain(Drain::of_cordoned(self.machine.node, how))
+    }
+
+    fn on_drained(&mut self, drained: &Drained, settings: &Settings, turn: &mut Turn<'_, '_>) -> State {
+        if drained.retries429 > 0 {
+            let (label, times) = (&self.machine.label, drained.retries429);
+            let times = if times == 1 { "once".to_owned() } else { format!("{times} times") };
+            turn.remark(format!("drain of node {label}: blocked evictions were retried {times}"));
+        }
+        if !drained.errors.is_empty() {
+            let errors: Vec<String> = drained.errors.iter().map(|error| error.described(turn.seen)).collect();
+            return self.on_drain_failed(&errors.join(", "), settings, turn);
+        }
+        self.enter_phase(Some(StepPhase::Detaching), turn);
+        State::Settle { until: turn.now() + settings.post_drain_delay }
+    }
+
+    fn on_drain_failed(&mut self, why: &str, settings: &Settings, turn: &mut Turn<'_, '_>) -> State {
+        let text = format!("failed to drain node {}: {why}", self.machine.label);
+        self.fail_or_terminate(RollingUpdateError::Drain(text), settings, turn)
+    }
+
+    /// Handles a drain error. With `fail_on_drain_error`, stops and leaves the node as it is; otherwise proceeds to
+    /// terminate it.
+    fn fail_or_terminate(&mut self, error: RollingUpdateError, settings: &Settings, turn: &mut Turn<'_, '_>) -> State {
+        self.enter_phase(None, turn);
+        if settings.fail_on_drain_error {
+            return State::Over(Err(error));
+        }
+        turn.remark(format!("ignoring error: {error}"));
+        State::Terminate
+    }
+
+    fn terminate(&mut self, turn: &mut Turn<'_, '_>) -> State {
+        // Terminating an instance that is already gone has no effect.
+        if turn.seen.instance(self.machine.node).running {
+            turn.give(Command::Terminate(self.machine.node));
+        }
+        self.terminated = true;
+        self.enter_phase(Some(StepPhase::Soak), turn);
+        State::Interval { until: turn.now() + self.interval }
+    }
+
+    fn enter_phase(&mut self, phase: Option<StepPhase>, turn: &mut Turn<'_, '_>) {
+        let unit = Unit::Node(self.machine.node);
+        if let Some(left) = std::mem::replace(&mut self.phase, phase) {
+            turn.end(unit, left);
+        }
+        if let Some(phase) = phase {
+            turn.begin(unit, phase);
+        }
+    }
+
+    /// Whether the instance has been terminated, so that tracking of its replacement can start.
+    pub(super) fn has_terminated(&self) -> bool {
+        self.terminated
+    }
+
+    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
+    pub(super) fn register_wakeups(&self, turn: &mut Turn<'_, '_>) {
+        match &self.stage {
+            State::Drain(drain) => drain.arm(turn),
+            State::Settle { until } | State::Interval { until } => {
+                turn.until(*until);
+                turn.blocked(NotYet::Pause);
+            }
+            State::Deregister { since, .. } => {
+                turn.until(Poll { phase: *since, period: DEREGISTRATION_POLL }.after(turn.now()));
+                turn.blocked(NotYet::Pause);
+            }
+            State::Begin | State::Cordon(_) | State::Exclude(_) | State::Terminate | State::Over(_) => {
+                if turn.seen.api.is_err() {
+                    turn.blocked(NotYet::ApiSilent);
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,111 @@
+//! Preparation of a node group before its first node is upgraded: tainting or cordoning old nodes, and launching surge
+//! nodes.
+
+use super::{GroupRun, State};
+use crate::strategy::machinery::arrival::Machine;
+use crate::strategy::machinery::command_batch::CommandBatch;
+use crate::strategy::machinery::condition::not_launched_reason;
+use crate::strategy::machinery::health_check::HealthCheckRun;
+use crate::strategy::machinery::plan::*;
+use crate::strategy::machinery::surge;
+use crate::strategy::turn::Turn;
+use crate::world::ids::NodeId;
+use crate::world::messages::command::Command;
+use crate::world::messages::fact::StepPhase;
+
+impl GroupRun {
+    /// Starts preparing the group once its initial health check has passed.
+    pub(super) fn prepare(&mut self, stage: &Stage, turn: &mut Turn<'_, '_>) -> State {
+        if stage.marks_first { self.taint_or_cordon_old_nodes(stage, turn) } else { self.start_surge(stage, turn) }
+    }
+
+    /// Returns the next state after the old nodes have been tainted or cordoned.
+    pub(super) fn state_after_marking(&mut self, stage: &Stage, turn: &mut Turn<'_, '_>) -> State {
+        if stage.marks_first { self.start_surge(stage, turn) } else { State::Rolling }
+    }
+
+    /// Returns the next state after the surge nodes are ready.
+    fn state_after_surge(&mut self, stage: &Stage, turn: &mut Turn<'_, '_>) -> State {
+        if stage.marks_first { State::Rolling } else { self.taint_or_cordon_old_nodes(stage, turn) }
+    }
+
+    fn start_surge(&mut self, stage: &Stage, turn: &mut Turn<'_, '_>) -> State {
+        let Some(asked) = &stage.surge else { return self.state_after_surge(stage, turn) };
+        let old = self.selected.len();
+        let count = if old == 0 { 0 } else { surge::node_count(asked.by, self.size, old, self.group.zones(turn.seen)) };
+        self.extras = self.left_over.drain(..).map(Machine::Here).collect();
+        let missing = count.saturating_sub(self.surplus.max(self.extras.len()));
+        self.extras.extend(surge::launch(self.group, missing, &mut self.claimed, turn));
+        turn.begin(self.group.unit(), StepPhase::SurgeWait);
+        State::Surge(HealthCheckRun::begin(&asked.until, turn.now()))
+    }
+
+    /// Waits for the surge nodes, or continues with fewer if the cloud provider lacks capacity and the stage allows it.
+    pub(super) fn await_surge_nodes(
+        &mut self,
+        mut run: HealthCheckRun,
+        stage: &Stage,
+        turn: &mut Turn<'_, '_>,
+    ) -> Option<State> {
+        let gate = &stage.surge.as_ref()?.until;
+        let next = match self.handle_capacity_shortage(stage, turn) {
+            Some(why) => Some(self.fail_group(Class::Provision, why, stage, turn)),
+            None => {
+                let result = run.step(gate, self.check_scope(), turn);
+                self.state = State::Surge(run);
+                self.state_if_failed(result?, gate.class, stage, turn)
+            }
+        };
+        turn.end(self.group.unit(), StepPhase::SurgeWait);
+        Some(next.unwrap_or_else(|| self.state_after_surge(stage, turn)))
+    }
+
+    /// Cancels the surge launches that the cloud provider refused for lack of capacity. Returns an error message if the
+    /// group cannot continue without them.
+    fn handle_capacity_shortage(&mut self, stage: &Stage, turn: &mut Turn<'_, '_>) -> Option<String> {
+        let seen = turn.seen;
+        let refused = |machine: &Machine| machine.refused(seen).is_some();
+        let decided = |machine: &Machine| refused(machine) || machine.node(seen).is_some();
+        let why = self.extras.iter().copied().find(refused).and_then(|machine| not_launched_reason(machine, seen))?;
+        let one = match stage.scarce {
+            Scarce::Waits => return None,
+            Scarce::Fails => false,
+            Scarce::OneFrom(version) => self.selected.iter().all(|node| seen.instance(*node).version >= version),
+        };
+        if !self.extras.iter().all(decided) {
+            return None;
+        }
+        let mut there: Vec<NodeId> = self.extras.iter().filter_map(|machine| machine.node(seen)).collect();
+        for launch in self.extras.iter().filter_map(|machine| machine.refused(seen)) {
+            if let Some(pool) = launch.pool {
+                turn.give(Command::Forgo { pool, slot: launch.slot });
+            }
+        }
+        let stay = there.len().min(usize::from(one));
+        for node in there.split_off(stay) {
+            turn.give(Command::Retire(node));
+        }
+        self.is_short = true;
+        self.extras = there.into_iter().map(Machine::Here).collect();
+        if self.extras.is_empty() {
+            return Some(why);
+        }
+        turn.remark(format!("{why}; continuing with a single surge node"));
+        None
+    }
+
+    fn taint_or_cordon_old_nodes(&mut self, stage: &Stage, turn: &mut Turn<'_, '_>) -> State {
+        let nodes = self.selected.as_slice();
+        let sweep = match stage.premark {
+            Premark::None => return self.state_after_marking(stage, turn),
+            Premark::SoftTaint => CommandBatch::for_nodes(nodes, Command::TaintForUpdate, turn),
+            Premark::Cordon => CommandBatch::for_nodes(nodes, Command::Cordon, turn),
+            Premark::CordonAndExclude => {
+                let both = |node: &NodeId| [Command::Cordon(*node), Command::ExcludeFromBalancers(*node)];
+                CommandBatch::of(nodes.iter().flat_map(both).collect(), turn)
+            }
+        };
+        turn.begin(self.group.unit(), StepPhase::Premarked);
+        State::Premark(sweep)
+    }
+}

@@ -1,0 +1,92 @@
+//! Runs a health check: polls its conditions, counts consecutive successes, and fails at the first unsuccessful poll
+//! after the deadline.
+
+use super::condition::{CheckScope, unmet_reason};
+use super::plan::Gate;
+use crate::base::Time;
+use crate::strategy::actor::{NotYet, Poll};
+use crate::strategy::turn::Turn;
+
+/// A health check in progress.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct HealthCheckRun {
+    passed: u32,
+    deadline: Time,
+    next: NextPoll,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum NextPoll {
+    /// The next check is at this time.
+    At(Time),
+    /// A check failed at this time; retries follow at multiples of the polling interval from then.
+    Retry(Time),
+}
+
+impl HealthCheckRun {
+    /// Starts the health check. The first poll is at `now`.
+    pub(super) fn begin(gate: &Gate, now: Time) -> HealthCheckRun {
+        let deadline = gate.deadline.map_or(Time::NEVER, |deadline| now + deadline);
+        HealthCheckRun { passed: 0, deadline, next: NextPoll::At(now) }
+    }
+
+    /// Evaluates the conditions if a poll is due. Returns the result once the health check has passed or timed out.
+    pub(super) fn step(
+        &mut self,
+        gate: &Gate,
+        subject: CheckScope<'_>,
+        turn: &mut Turn<'_, '_>,
+    ) -> Option<Result<(), String>> {
+        let now = turn.now();
+        let due = match self.next {
+            NextPoll::At(at) => now >= at,
+            NextPoll::Retry(since) => now > since && poll_schedule(gate, since).ticks_at(now),
+        };
+        if !due {
+            return None;
+        }
+        let Some(why) = first_unmet_condition(gate, subject, turn) else {
+            self.passed += 1;
+            self.next = NextPoll::At(now + gate.again);
+            return (self.passed >= gate.times).then_some(Ok(()));
+        };
+        self.passed = 0;
+        self.next = match self.next {
+            // Keep retries aligned to the first failure.
+            NextPoll::Retry(since) => NextPoll::Retry(since),
+            NextPoll::At(_) => NextPoll::Retry(now),
+        };
+        (now >= self.deadline).then_some(Err(why))
+    }
+
+    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
+    pub(super) fn register_wakeups(&self, gate: &Gate, subject: CheckScope<'_>, turn: &mut Turn<'_, '_>) {
+        let now = turn.now();
+        match self.next {
+            NextPoll::At(at) => {
+                turn.until(at);
+                turn.blocked(NotYet::Pause);
+            }
+            NextPoll::Retry(since) => {
+                let tick = poll_schedule(gate, since);
+                for condition in &gate.conditions {
+                    turn.poll(tick, condition.watched_changes());
+                }
+                turn.until(tick.from(self.deadline).max(tick.after(now)));
+                match first_unmet_condition(gate, subject, turn) {
+                    Some(why) => turn.blocked(NotYet::Gate(why)),
+                    // The conditions became true between two polls, so wake up for the next poll to recheck them.
+                    None => turn.until(tick.after(now)),
+                }
+            }
+        }
+    }
+}
+
+fn poll_schedule(gate: &Gate, since: Time) -> Poll {
+    Poll { phase: since, period: gate.every }
+}
+
+fn first_unmet_condition(gate: &Gate, subject: CheckScope<'_>, turn: &Turn<'_, '_>) -> Option<String> {
+    gate.conditions.iter().find_map(|condition| unmet_reason(*condition, subject, turn.seen))
+}

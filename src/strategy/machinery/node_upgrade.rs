@@ -1,0 +1,598 @@
+//! The upgrade of a single node (a "unit"): runs the stage's steps in order.
+
+use super::arrival::{Group, Machine, Place, Standing};
+use super::condition::{CheckScope, free_slot, launched_count};
+use super::draining::DrainRun;
+use super::health_check::HealthCheckRun;
+use super::plan::{Action, Class, Drain, Gate, OnError, Stage, Step, Transition};
+use super::select::has_left_etcd;
+use super::static_pods::StaticPodUpgrade;
+use crate::base::{Name, Span, Time};
+use crate::strategy::actor::{NotYet, Poll};
+use crate::strategy::annotations::HonoredAnnotations;
+use crate::strategy::drain::DrainSettings;
+use crate::strategy::turn::Turn;
+use crate::world::ids::{MasterId, NodeId};
+use crate::world::messages::command::{Command, NodeProcess};
+use crate::world::messages::disturbance::MasterProcess;
+use crate::world::messages::fact::{StepPhase, Unit};
+use crate::world::messages::membership::Membership;
+use crate::world::messages::reported::Sight;
+use crate::world::purpose::Purpose;
+use crate::world::store::ApiError;
+
+/// Why a node's upgrade failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct NodeFailure {
+    pub(super) class: Class,
+    pub(super) text: String,
+}
+
+/// State shared by the concurrent node upgrades of one group.
+pub(super) struct GroupContext<'a> {
+    pub(super) group: Group,
+    pub(super) stage: &'a Stage,
+    pub(super) honors: HonoredAnnotations,
+    /// When the group's first drain started, if one timeout covers all of its drains.
+    pub(super) shared_timeout_since: Option<Time>,
+    pub(super) on_error: &'a OnError,
+    /// Slots for which instances have already been requested.
+    pub(super) claimed: &'a mut Vec<u32>,
+    /// The group's surge nodes.
+    pub(super) extras: &'a [Machine],
+    /// Number of node upgrades that have a surge replacement.
+    pub(super) surging: usize,
+    /// Size of the group when its upgrade started.
+    pub(super) size: usize,
+    /// Whether an unfinished node upgrade has passed [`Step::QuorumGuard`].
+    pub(super) taken: bool,
+    /// Surge nodes that an interrupted run launched but did not use.
+    pub(super) left_over: &'a mut Vec<NodeId>,
+    /// In lockstep mode, the index of the slowest node's step. No node may start a later step.
+    pub(super) held_at: Option<usize>,
+}
+
+/// The state machine of one node's upgrade.
+#[derive(Clone, Debug)]
+pub(super) struct NodeUpgrade {
+    node: NodeId,
+    /// The instance that the steps currently apply to: the original or its replacement.
+    machine: Machine,
+    /// The surge instance launched to replace this node.
+    successor: Option<Machine>,
+    /// Whether this node has passed [`Step::QuorumGuard`].
+    alone: bool,
+    /// Whether the instance is known to be deleted, either by this upgrade or by an external deletion that was already
+    /// reported.
+    gone: bool,
+    /// When this node's upgrade started.
+    began: Time,
+    /// Index of the current step.
+    at: usize,
+    doing: StepState,
+    phase: Option<StepPhase>,
+    result: Option<Result<(), NodeFailure>>,
+}
+
+#[derive(Clone, Debug)]
+enum StepState {
+    Begin,
+    Asked(u32),
+    Drain(DrainRun),
+    Swap(StaticPodUpgrade),
+    Gate(HealthCheckRun),
+    Until(Time),
+    /// Waiting at the quorum guard for another control-plane node to finish.
+    Alone,
+    /// Failed with this message and held indefinitely (`Action::Hold`).
+    Held(String),
+    /// The step failed at `since` and is retried at interval `every`. If `settled`, a retry waits for a cluster change.
+    Again {
+        since: Time,
+        every: Span,
+        settled: bool,
+        why: String,
+    },
+}
+
+impl NodeUpgrade {
+    /// Starts a node's upgrade at the first step.
+    pub(super) fn new(node: NodeId, now: Time) -> NodeUpgrade {
+        NodeUpgrade::from_step(node, 0, now)
+    }
+    /// Starts a node's upgrade at step `at`, to resume an interrupted run.
+    pub(super) fn from_step(node: NodeId, at: usize, began: Time) -> NodeUpgrade {
+        let machine = Machine::Here(node);
+        let (successor, alone, gone, doing, phase, result) = (None, false, false, StepState::Begin, None, None);
+        NodeUpgrade { node, machine, successor, alone, gone, began, at, doing, phase, result }
+    }
+    /// Returns when this node's upgrade started.
+    pub(super) fn started_at(&self) -> Time {
+        self.began
+    }
+    /// Returns the index of the current step.
+    pub(super) fn step_index(&self) -> usize {
+        self.at
+    }
+    /// Whether this node has passed [`Step::QuorumGuard`].
+    pub(super) fn passed_quorum_guard(&self) -> bool {
+        self.alone
+    }
+    /// Returns the original node, even if it has since been replaced.
+    pub(super) fn node(&self) -> NodeId {
+        self.node
+    }
+    /// Returns the original node and its replacement, if one has been launched. May contain duplicates.
+    pub(super) fn nodes(&self, turn: &Turn<'_, '_>) -> impl Iterator<Item = NodeId> {
+        let own = [Some(self.machine), self.successor].into_iter().flatten();
+        let own: Vec<NodeId> = own.filter_map(|machine| machine.node(turn.seen)).collect();
+        std::iter::once(self.node).chain(own)
+    }
+    /// Whether this node has a surge replacement.
+    pub(super) fn has_surge_node(&self) -> bool {
+        self.successor.is_some()
+    }
+    /// Returns the result once the node's upgrade has finished.
+    pub(super) fn result(&self) -> Option<&Result<(), NodeFailure>> {
+        self.result.as_ref()
+    }
+
+    /// Advances the node's upgrade as far as possible.
+    pub(super) fn step(&mut self, steps: &[Step], crew: &mut GroupContext<'_>, turn: &mut Turn<'_, '_>) {
+        while self.result.is_none() {
+            if crew.held_at.is_some_and(|at| self.at > at) {
+                return;
+            }
+            let Some(step) = steps.get(self.at) else {
+                self.finish(Ok(()), turn);
+                return;
+            };
+            if self.is_instance_lost(turn) {
+                self.on_instance_lost(crew, turn);
+                continue;
+            }
+            match self.advance(step, crew, turn) {
+                None => return,
+                Some(Ok(())) => (self.at, self.doing) = (self.at + 1, StepState::Begin),
+                Some(Err((failure, settled))) => self.on_failure(failure, settled, crew, turn),
+            }
+        }
+    }
+
+    /// Advances one step and returns its result once it has finished. An error's flag is true if a retry is pointless
+    /// until the cluster changes.
+    fn advance(
+        &mut self,
+        step: &Step,
+        crew: &mut GroupContext<'_>,
+        turn: &mut Turn<'_, '_>,
+    ) -> Option<Result<(), (NodeFailure, bool)>> {
+        let now = turn.now();
+        if let StepState::Begin = self.doing {
+            if self.at == 0 && self.time_left(crew, now) == Some(Span::ZERO) {
+                let text =
+                    format!("node {} timed out waiting for its upgrade to start", turn.seen.instance(self.node).label);
+                return Some(Err((NodeFailure { class: Class::Gate, text }, false)));
+            }
+            self.doing = match self.begin_step(step, crew, turn) {
+                Some(doing) => doing,
+                None => return Some(Ok(())),
+            };
+        }
+        let node = self.node;
+        match &mut self.doing {
+            StepState::Begin => None,
+            StepState::Asked(order) => match turn.answer(*order)? {
+                // A request for a node that no longer exists counts as a success.
+                Ok(()) | Err(ApiError::NotFound) => Some(Ok(())),
+                Err(error) => {
+                    let text = format!("request for node {} failed: {}", turn.seen.instance(node).label, error.name());
+                    let class = if let Step::RemoveMember = step { Class::Quorum } else { Class::Api };
+                    Some(Err((NodeFailure { class, text }, false)))
+                }
+            },
+            StepState::Drain(run) => {
+                let Step::Drain(plan) = step else { return Some(Ok(())) };
+                let result = run.step(node, *plan, turn)?;
+                Some(result.map_err(|why| (NodeFailure { class: Class::Drain, text: why.text }, why.settled)))
+            }
+            StepState::Swap(run) => {
+                let Step::Swap(plan) = step else { return Some(Ok(())) };
+                let result = run.step(plan, turn)?;
+                Some(result.map_err(|text| (NodeFailure { class: Class::Swap, text }, false)))
+            }
+            StepState::Gate(run) => {
+                let mut run = *run;
+                let (Step::Gate(gate) | Step::Surge { until: gate, .. }) = step else { return Some(Ok(())) };
+                let result = run.step(gate, self.check_scope(step, crew), turn);
+                self.doing = StepState::Gate(run);
+                self.report_check_phase(step, gate, turn);
+                result.map(|result| result.map_err(|text| (NodeFailure { class: gate.class, text }, false)))
+            }
+            StepState::Until(until) => (now >= *until).then_some(Ok(())),
+            StepState::Alone => {
+                self.alone = !crew.taken;
+                self.alone.then_some(Ok(()))
+            }
+            StepState::Held(_) => None,
+            StepState::Again { since, every, .. } => {
+                // Do not retry while the API server is unreachable.
+                let due = now > *since && Poll { phase: *since, period: *every }.ticks_at(now) && turn.seen.api.is_ok();
+                if due {
+                    self.doing = StepState::Begin;
+                    return self.advance(step, crew, turn);
+                }
+                None
+            }
+        }
+    }
+
+    /// Starts a step. Returns `None` if it completes immediately.
+    fn begin_step(&mut self, step: &Step, crew: &mut GroupContext<'_>, turn: &mut Turn<'_, '_>) -> Option<StepState> {
+        let now = turn.now();
+        let current = self.machine.node(turn.seen).unwrap_or(self.node);
+        match step {
+            Step::Surge { most, until } => {
+                if self.successor.is_none() && crew.surging >= most.of(crew.size) {
+                    return None;
+                }
+                self.enter_phase(Some(StepPhase::SurgeWait), turn);
+                self.launch_replacement(crew, turn);
+                Some(StepState::Gate(HealthCheckRun::begin(until, now)))
+            }
+            Step::Taint => Some(self.send(StepPhase::Premarked, Command::TaintForUpdate(current), turn)),
+            Step::Untaint => Some(StepState::Asked(turn.give(Command::UntaintForUpdate(current)))),
+            Step::Cordon => Some(self.send(StepPhase::Cordoned, Command::Cordon(current), turn)),
+            Step::Uncordon => Some(StepState::Asked(turn.give(Command::Uncordon(current)))),
+            Step::Exclude => Some(self.send(StepPhase::Detaching, Command::ExcludeFromBalancers(current), turn)),
+            Step::Include => Some(StepState::Asked(turn.give(Command::IncludeInBalancers(current)))),
+            Step::Deregister => {
+                self.deregister(current, turn);
+                None
+            }
+            Step::MoveLeader => {
+                if let Some(from) = turn.seen.instance(current).master {
+                    turn.give(Command::MoveLeader { from, to: next_etcd_leader(from, turn) });
+                }
+                None
+            }
+            Step::QuorumGuard => turn.seen.instance(current).master.map(|_| StepState::Alone),
+            Step::RemoveMember => self.remove_member(current, turn),
+            Step::Snapshot => Some(self.send(StepPhase::Premarked, Command::Snapshot, turn)),
+            Step::Restore => Some(self.send(StepPhase::Transition, Command::Restore, turn)),
+            Step::Drain(plan) => {
+                turn.seen.node(current)?;
+                self.enter_phase(Some(StepPhase::Draining), turn);
+                Some(StepState::Drain(DrainRun::begin(current, self.cap_drain_timeout(*plan, crew, now), crew.honors)))
+            }
+            Step::Wait(phase, span) => {
+                self.enter_phase(Some(*phase), turn);
+                Some(StepState::Until(now + *span))
+            }
+            Step::Delay(phase, least, most) => {
+                self.enter_phase(Some(*phase), turn);
+                Some(StepState::Until(now + self.sample_delay(*least, *most, turn)))
+            }
+            Step::Swap(plan) => {
+                let master = turn.seen.instance(current).master?;
+                self.enter_phase(Some(StepPhase::Transition), turn);
+                Some(StepState::Swap(StaticPodUpgrade::begin(plan, master, turn)))
+            }
+            Step::Transition(how) => {
+                self.transition(*how, current, crew, turn);
+                None
+            }
+            Step::Gate(gate) => {
+                self.report_check_phase(step, gate, turn);
+                let deadline = gate.deadline.into_iter().chain(self.time_left(crew, now)).min();
+                Some(StepState::Gate(HealthCheckRun::begin(&Gate { deadline, ..gate.clone() }, now)))
+            }
+        }
+    }
+
+    /// Removes a node's etcd member or, if it is the leader, first asks for the leadership to be moved.
+    fn remove_member(&mut self, current: NodeId, turn: &mut Turn<'_, '_>) -> Option<StepState> {
+        let master = turn.seen.instance(current).master?;
+        turn.seen.members.standing(master)?;
+        self.enter_phase(Some(StepPhase::Detaching), turn);
+        if turn.seen.members.leader == Some(master) {
+            turn.give(Command::MoveLeader { from: master, to: next_etcd_leader(master, turn) });
+            let (since, every) = (turn.now(), LEADER_TRANSFER_POLL);
+            return Some(StepState::Again { since, every, settled: false, why: String::new() });
+        }
+        Some(StepState::Asked(turn.give(Command::RemoveMember(master))))
+    }
+
+    /// Caps the drain's timeout at the time left in the node's overall limit.
+    fn cap_drain_timeout(&self, plan: Drain, crew: &GroupContext<'_>, now: Time) -> Drain {
+        let used = crew.shared_timeout_since.map_or(Span::ZERO, |since| now.since(since));
+        let timeout = plan
+            .how
+            .timeout
+            .map(|timeout| timeout.saturating_sub(used))
+            .into_iter()
+            .chain(self.time_left(crew, now))
+            .min();
+        Drain { how: DrainSettings { timeout, ..plan.how }, ..plan }
+    }
+
+    /// Samples a duration between `least` and `most`, independently for each node and step.
+    fn sample_delay(&self, least: Span, most: Span, turn: &Turn<'_, '_>) -> Span {
+        let name = Name::new("delay").with(Name::new(&turn.seen.instance(self.node).label));
+        let mut draw = turn.seen.draw(Purpose::Operator, name, self.at as u64);
+        least + draw.span_below(most.saturating_sub(least))
+    }
+
+    fn send(&mut self, phase: StepPhase, command: Command, turn: &mut Turn<'_, '_>) -> StepState {
+        self.enter_phase(Some(phase), turn);
+        StepState::Asked(turn.give(command))
+    }
+
+    /// Launches this node's replacement, or reuses a leftover surge node. Does nothing if the node already has a
+    /// replacement.
+    fn launch_replacement(&mut self, crew: &mut GroupContext<'_>, turn: &mut Turn<'_, '_>) {
+        if let (None, Some(node)) = (self.successor, crew.left_over.pop()) {
+            self.successor = Some(Machine::Here(node));
+        }
+        if self.successor.is_some() {
+            return;
+        }
+        let slot = free_slot(crew.group, turn.seen.slot_for_zone_of(self.node), crew.claimed, turn.seen);
+        let (place, order) = match crew.group {
+            Group::Workers(pool) => {
+                crew.claimed.push(slot);
+                (Place::in_pool(pool, slot), Command::Grow { pool, slot })
+            }
+            Group::Masters => (Place::of_new_master(slot), Command::GrowMasters { slot }),
+            Group::AllWorkers | Group::Everything => return,
+        };
+        self.successor = Some(Machine::Coming(place, launched_count(turn.seen)));
+        turn.give(order);
+    }
+
+    fn deregister(&mut self, node: NodeId, turn: &mut Turn<'_, '_>) {
+        match turn.seen.instance(node).master {
+            None => {
+                turn.give(Command::DeregisterNode(node));
+            }
+            // Deregister an API server only if there are others: a single one must stay reachable.
+            Some(master) if turn.seen.spec.control_plane.replicas > 1 => {
+                turn.give(Command::DeregisterServer(master));
+            }
+            Some(_) => {}
+        }
+    }
+
+    fn transition(&mut self, how: Transition, node: NodeId, crew: &mut GroupContext<'_>, turn: &mut Turn<'_, '_>) {
+        if how == Transition::Replace && self.successor.is_none() && has_left_etcd(node, turn.seen) {
+            // An interrupted run already launched the replacement.
+            self.successor = crew.left_over.pop().map(Machine::Here);
+        }
+        let (now, seen) = (turn.now(), turn.seen);
+        let machine = seen.instance(node);
+        let version = seen.target(machine.pool);
+        let coming = Machine::Coming(Place::of(machine), launched_count(seen));
+        self.enter_phase(Some(StepPhase::Transition), turn);
+        match how {
+            Transition::Terminate => {
+                turn.give(Command::Terminate(node));
+                self.machine = coming;
+            }
+            Transition::Replace => match self.successor {
+                Some(successor) => {
+                    turn.give(Command::Retire(node));
+                    self.machine = successor;
+                }
+                None => {
+                    turn.give(Command::Terminate(node));
+                    self.machine = coming;
+                }
+            },
+            Transition::Retire => {
+                turn.give(Command::Retire(node));
+                self.gone = true;
+            }
+            Transition::Reimage => {
+                turn.give(Command::Reimage(node));
+                self.machine = Machine::Restarted(node, now);
+            }
+            Transition::Upgrade => {
+                turn.give(Command::Install { node, version });
+                turn.give(Command::Reboot(node));
+                self.machine = Machine::Restarted(node, now);
+            }
+            Transition::Reboot => {
+                turn.give(Command::Reboot(node));
+                self.machine = Machine::Restarted(node, now);
+            }
+            Transition::Kubelet if machine.version != version => {
+                turn.give(Command::Install { node, version });
+                for process in [NodeProcess::Kubelet, NodeProcess::Proxy] {
+                    turn.give(Command::StopNodeProcess { node, process });
+                    turn.give(Command::StartNodeProcess { node, process });
+                }
+                self.machine = Machine::Restarted(node, now);
+            }
+            Transition::Kubelet => {}
+        }
+    }
+
+    fn check_scope<'c>(&self, step: &Step, crew: &'c GroupContext<'_>) -> CheckScope<'c> {
+        let machine = if let Step::Surge { .. } = step { self.successor } else { Some(self.machine) };
+        CheckScope { group: crew.group, machine, extras: crew.extras }
+    }
+
+    /// Reports the phase for a health check, which follows the instance's boot progress if the check waits for the node
+    /// to be Ready.
+    fn report_check_phase(&mut self, step: &Step, gate: &Gate, turn: &mut Turn<'_, '_>) {
+        if matches!(step, Step::Surge { .. }) {
+            return;
+        }
+        let waits = gate.conditions.contains(&super::condition::Condition::NodeReady);
+        let standing = if waits { self.machine.standing(turn.seen) } else { Standing::Ready };
+        self.enter_phase(Some(standing.phase()), turn);
+    }
+
+    fn on_failure(&mut self, failure: NodeFailure, settled: bool, crew: &GroupContext<'_>, turn: &mut Turn<'_, '_>) {
+        match crew.on_error.of(failure.class) {
+            Action::Retry(every) => {
+                if failure.class != Class::Api {
+                    // The retry gets a fresh time limit.
+                    self.began = turn.now() + every;
+                }
+                let late = self.successor.filter(|_| failure.class == Class::Provision);
+                if let Some(successor) = late {
+                    self.successor = None;
+                    successor.node(turn.seen).into_iter().for_each(|node| {
+                        turn.give(Command::Retire(node));
+                    });
+                }
+                turn.remark(format!("will retry: {}", failure.text));
+                self.doing = StepState::Again { since: turn.now(), every, settled, why: failure.text };
+            }
+            Action::Hold => {
+                turn.remark(failure.text.clone());
+                self.enter_phase(None, turn);
+                self.doing = StepState::Held(failure.text);
+            }
+            Action::Ignore => {
+                turn.remark(format!("ignoring error: {}", failure.text));
+                (self.at, self.doing) = (self.at + 1, StepState::Begin);
+            }
+            Action::RollBack => {
+                self.abandon(crew.group, turn);
+                self.finish(Err(failure), turn);
+            }
+            Action::StopRun | Action::StopGroup | Action::Quarantine(_) | Action::PutBack => {
+                self.finish(Err(failure), turn);
+            }
+        }
+    }
+
+    fn finish(&mut self, result: Result<(), NodeFailure>, turn: &mut Turn<'_, '_>) {
+        self.enter_phase(None, turn);
+        self.result = Some(result);
+    }
+
+    /// Abandons the node's upgrade in its current state. A control-plane replacement is removed again, or its pending
+    /// launch is canceled.
+    pub(super) fn abandon(&mut self, group: Group, turn: &mut Turn<'_, '_>) {
+        self.enter_phase(None, turn);
+        let Some(successor) = self.successor.filter(|_| group == Group::Masters) else { return };
+        let Some(node) = successor.node(turn.seen) else {
+            if let Some(place) = successor.place() {
+                turn.give(Command::ForgoMaster { slot: place.slot() });
+            }
+            return;
+        };
+        let joined = turn.seen.instance(node).master.filter(|master| turn.seen.members.standing(*master).is_some());
+        if let Some(member) = joined {
+            turn.give(Command::RemoveMember(member));
+        }
+        turn.give(Command::Retire(node));
+    }
+
+    /// Returns the time left in the node's overall limit, if the stage has one.
+    fn time_left(&self, crew: &GroupContext<'_>, now: Time) -> Option<Span> {
+        crew.stage.limit.map(|limit| limit.span.saturating_sub(now.since(self.began)))
+    }
+
+    /// Whether something else has deleted the instance and this has not been reported yet.
+    fn is_instance_lost(&self, turn: &Turn<'_, '_>) -> bool {
+        let own = match self.machine {
+            Machine::Here(node) | Machine::Restarted(node, _) => Some(node),
+            Machine::Coming(..) => None,
+        };
+        !self.gone && own.is_some_and(|node| !turn.seen.instance(node).running)
+    }
+
+    fn on_instance_lost(&mut self, crew: &GroupContext<'_>, turn: &mut Turn<'_, '_>) {
+        self.gone = true;
+        let text = format!(
+            "instance {} was deleted by something other than the upgrade tool",
+            turn.seen.instance(self.node).label
+        );
+        if crew.stage.skips_gone {
+            turn.remark(text);
+            self.finish(Ok(()), turn);
+        } else {
+            self.on_failure(NodeFailure { class: Class::Provision, text }, true, crew, turn);
+        }
+    }
+
+    fn enter_phase(&mut self, phase: Option<StepPhase>, turn: &mut Turn<'_, '_>) {
+        if self.phase == phase {
+            return;
+        }
+        let unit = Unit::Node(self.node);
+        if let Some(left) = std::mem::replace(&mut self.phase, phase) {
+            turn.end(unit, left);
+        }
+        if let Some(phase) = phase {
+            turn.begin(unit, phase);
+        }
+    }
+
+    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
+    pub(super) fn register_wakeups(&self, steps: &[Step], crew: &GroupContext<'_>, turn: &mut Turn<'_, '_>) {
+        let (Some(step), None) = (steps.get(self.at), &self.result) else { return };
+        match &self.doing {
+            StepState::Begin => {}
+            StepState::Alone => turn.blocked(NotYet::Gate(
+                "the etcd quorum guard is waiting for another control-plane node to finish upgrading".to_owned(),
+            )),
+            StepState::Asked(_) => {
+                if turn.seen.api.is_err() {
+                    turn.blocked(NotYet::ApiSilent);
+                }
+            }
+            StepState::Drain(run) => run.register_wakeups(turn),
+            StepState::Swap(run) => {
+                if let Step::Swap(plan) = step {
+                    run.register_wakeups(plan, turn);
+                }
+            }
+            StepState::Gate(run) => {
+                if let Step::Gate(gate) | Step::Surge { until: gate, .. } = step {
+                    run.register_wakeups(gate, self.check_scope(step, crew), turn);
+                }
+            }
+            StepState::Until(until) => {
+                turn.until(*until);
+                turn.blocked(NotYet::Pause);
+            }
+            StepState::Held(why) => turn.blocked(NotYet::Gate(why.clone())),
+            StepState::Again { since, every, settled, why } => {
+                let tick = Poll { phase: *since, period: *every };
+                turn.poll(tick, Sight::Anything);
+                if turn.seen.api.is_err() {
+                    turn.blocked(NotYet::ApiSilent);
+                } else if !settled {
+                    turn.until(tick.after(turn.now()));
+                    turn.blocked(NotYet::Pause);
+                } else {
+                    // Only a cluster change ends this wait, so report the reason for use in stall diagnostics.
+                    turn.blocked(NotYet::Gate(why.clone()));
+                }
+            }
+        }
+    }
+}
+
+/// Polling interval while waiting for an etcd leadership transfer. Estimate: the real controller reconciles
+/// immediately.
+const LEADER_TRANSFER_POLL: Span = Span::secs(1);
+
+/// Picks the next etcd leader: the newest control-plane node at the target version (the old version during a rollback)
+/// whose member is a healthy voter. Source: cluster-api controlplane/kubeadm, `selectMemberForEtcdLeadership`.
+fn next_etcd_leader(from: MasterId, turn: &Turn<'_, '_>) -> Option<MasterId> {
+    let seen = turn.seen;
+    let fit = |master: &MasterId| {
+        let votes = seen.members.standing(*master) == Some(Membership::Voter);
+        *master != from && votes && seen.static_pod(*master, MasterProcess::Etcd).ready
+    };
+    let masters = || Group::Masters.machines(seen).map(|(_, machine)| machine);
+    let goes_back = masters().any(|machine| machine.master == Some(from) && machine.version == seen.goal.plane);
+    let version = if goes_back { seen.goal.before } else { seen.goal.plane };
+    masters().filter(|machine| machine.version == version).filter_map(|machine| machine.master).filter(fit).last()
+}

@@ -1,0 +1,62 @@
+//! Rollback of a node group, either to old nodes that still exist or to the old instance template.
+
+use super::arrival::Group;
+use super::condition::Condition;
+use super::parts::{SCRIPT_LOOKS, WATCHES, master_behind_its_successor};
+use super::plan::{Action, Gate, OnError, Stage, Step, Transition};
+use super::select::just_terminated;
+use crate::base::Span;
+use crate::strategy::turn::Turn;
+use crate::world::ids::NodeId;
+use crate::world::messages::command::Command;
+use crate::world::messages::fact::StepPhase;
+
+/// Time for the load balancer to deregister a control-plane node during a rollback. Estimate: longer than a typical
+/// deregistration.
+const DEREGISTRATION_DELAY: Span = Span::secs(30);
+
+/// Returns the error policy during a rollback: errors are ignored for workers and retried for control-plane nodes.
+pub(super) fn error_policy(group: Group) -> OnError {
+    match group {
+        Group::Masters => OnError::retries(WATCHES),
+        Group::Workers(_) | Group::AllWorkers | Group::Everything => OnError::all(Action::Ignore),
+    }
+}
+
+/// Returns the commands that put the old nodes back into service and cordon the new ones, to be sent all at once.
+pub(super) fn restore_commands(selected: &[NodeId], new: &[NodeId], turn: &Turn<'_, '_>) -> Vec<Command> {
+    let running = |node: &&NodeId| turn.seen.instance(**node).running;
+    let both = |node: &NodeId| [Command::Uncordon(*node), Command::IncludeInBalancers(*node)];
+    let old = selected.iter().filter(running).flat_map(both);
+    old.chain(new.iter().map(|node| Command::Cordon(*node))).collect()
+}
+
+/// Reverts the control-plane template to the old version and returns the already upgraded nodes, which must be replaced
+/// again.
+pub(super) fn revert_control_plane(turn: &mut Turn<'_, '_>) -> Vec<NodeId> {
+    let (goal, leaving) = (turn.seen.goal, just_terminated(turn));
+    turn.give(Command::SetTemplate { pool: None, version: goal.before });
+    let stays = |node: NodeId| leaving.binary_search(&node).is_err();
+    let new =
+        Group::Masters.machines(turn.seen).filter(|(node, machine)| machine.version == goal.plane && stays(*node));
+    new.map(|(node, _)| node).collect()
+}
+
+/// Returns the steps that remove a new node during a rollback. A control-plane node is replaced the same way as during
+/// the upgrade, and never while another one is missing.
+pub(super) fn removal_steps(group: Group, stage: &Stage) -> Vec<Step> {
+    let surges = stage.steps.iter().any(|step| matches!(step, Step::Surge { .. }));
+    match group {
+        Group::Workers(_) | Group::AllWorkers | Group::Everything => {
+            vec![Step::Drain(stage.rollback.drain), Step::Transition(Transition::Retire)]
+        }
+        Group::Masters if surges => master_behind_its_successor(None),
+        Group::Masters => vec![
+            Step::Gate(Gate::of(vec![Condition::OtherMasters], SCRIPT_LOOKS)),
+            Step::Deregister,
+            Step::Wait(StepPhase::Detaching, DEREGISTRATION_DELAY),
+            Step::Transition(Transition::Terminate),
+            Step::Gate(Gate::of(vec![Condition::NodeReady, Condition::StaticPods], SCRIPT_LOOKS)),
+        ],
+    }
+}

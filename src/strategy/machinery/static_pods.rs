@@ -1,0 +1,118 @@
+//! Upgrades a control-plane node's static pods, one at a time or all at once, and can restore the old manifests on
+//! failure.
+//!
+//! Source: kubeadm `cmd/kubeadm/app/phases/upgrade/staticpods.go`, `upgradeComponent`, `rollbackOldManifests`.
+
+use super::plan::Swap;
+use crate::base::{Time, Version};
+use crate::strategy::actor::{NotYet, Poll};
+use crate::strategy::turn::Turn;
+use crate::world::ids::MasterId;
+use crate::world::messages::command::Command;
+use crate::world::messages::disturbance::MasterProcess;
+use crate::world::messages::reported::Sight;
+
+/// A static pod upgrade in progress on one control-plane node.
+#[derive(Clone, Debug)]
+pub(super) struct StaticPodUpgrade {
+    master: MasterId,
+    /// Components not yet upgraded, in reverse order.
+    ahead: Vec<MasterProcess>,
+    /// Components whose manifests have been replaced, each with its previous version.
+    swapped: Vec<(MasterProcess, Version)>,
+    /// When the most recent manifest was written.
+    since: Time,
+}
+
+impl StaticPodUpgrade {
+    /// Starts upgrading the components that are not at the target version.
+    pub(super) fn begin(swap: &Swap, master: MasterId, turn: &Turn<'_, '_>) -> StaticPodUpgrade {
+        let any = swap.one_process && swap.processes.iter().any(|process| needs_upgrade(master, *process, turn));
+        let old = |process: &MasterProcess| any || needs_upgrade(master, *process, turn);
+        let ahead = swap.processes.iter().rev().copied().filter(old).collect();
+        StaticPodUpgrade { master, ahead, swapped: Vec::new(), since: turn.now() }
+    }
+
+    /// Advances the static pod upgrade as far as possible. Returns the result once it has finished.
+    pub(super) fn step(&mut self, swap: &Swap, turn: &mut Turn<'_, '_>) -> Option<Result<(), String>> {
+        let now = turn.now();
+        loop {
+            let waits = !self.swapped.is_empty();
+            if waits && !(now > self.since && self.poll_schedule(swap).ticks_at(now)) {
+                return None;
+            }
+            if waits && let Some(process) = self.first_unready(turn) {
+                let late = swap.deadline.is_some_and(|deadline| now >= self.since + deadline);
+                return late.then(|| Err(self.handle_timeout(process, swap, turn)));
+            }
+            if self.ahead.is_empty() {
+                return Some(Ok(()));
+            }
+            self.since = now;
+            while let Some(process) = self.ahead.pop() {
+                self.swapped.push((process, turn.seen.static_pod(self.master, process).version));
+                let version = turn.seen.goal.plane;
+                turn.give(Command::SwapStaticPod { master: self.master, process, version });
+                if !swap.together {
+                    break;
+                }
+            }
+        }
+    }
+
+    fn poll_schedule(&self, swap: &Swap) -> Poll {
+        Poll { phase: self.since, period: swap.every }
+    }
+
+    /// Returns the first replaced static pod that the API server does not report as Ready at the new version.
+    fn first_unready(&self, turn: &Turn<'_, '_>) -> Option<MasterProcess> {
+        let mut swapped = self.swapped.iter().map(|(process, _)| *process);
+        let first = self.swapped.first().map(|(process, _)| *process);
+        if turn.seen.api.is_err() {
+            return first;
+        }
+        swapped.find(|process| {
+            let pod = turn.seen.static_pod(self.master, *process);
+            needs_upgrade(self.master, *process, turn) || !pod.ready
+        })
+    }
+
+    fn handle_timeout(&mut self, process: MasterProcess, swap: &Swap, turn: &mut Turn<'_, '_>) -> String {
+        if swap.rollback {
+            for (swapped, version) in std::mem::take(&mut self.swapped) {
+                if swapped != MasterProcess::Etcd || process == MasterProcess::Etcd {
+                    turn.give(Command::SwapStaticPod { master: self.master, process: swapped, version });
+                }
+            }
+        }
+        format!(
+            "timed out waiting for {} on control-plane node {} to become ready at the new version",
+            process.name(),
+            self.master.0 + 1
+        )
+    }
+
+    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
+    pub(super) fn register_wakeups(&self, swap: &Swap, turn: &mut Turn<'_, '_>) {
+        let (now, tick) = (turn.now(), self.poll_schedule(swap));
+        turn.poll(tick, Sight::ControlPlane);
+        if let Some(deadline) = swap.deadline {
+            turn.until(tick.from(self.since + deadline).max(tick.after(now)));
+        }
+        match self.first_unready(turn) {
+            Some(process) => {
+                let name = process.name();
+                turn.blocked(NotYet::Gate(format!("{name} on control-plane node {} is not ready", self.master.0 + 1)));
+            }
+            None => turn.until(tick.after(now)),
+        }
+    }
+}
+
+/// Whether a static pod needs upgrading. etcd does not if both Kubernetes versions ship the same etcd version.
+fn needs_upgrade(master: MasterId, process: MasterProcess, turn: &Turn<'_, '_>) -> bool {
+    let (plane, target) = (&turn.seen.spec.control_plane, turn.seen.goal.plane);
+    let version = turn.seen.static_pod(master, process).version;
+    let same_etcd = process == MasterProcess::Etcd && plane.etcd_of(version) == plane.etcd_of(target);
+    !same_etcd && version != target
+}

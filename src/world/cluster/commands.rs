@@ -1,0 +1,284 @@
+//! Executes operators' commands on the cluster. Fault injection is in `nature`.
+
+use crate::base::{Id, Version};
+use crate::world::cluster::etcd_members::Requester;
+use crate::world::cluster::{World, ctx};
+use crate::world::components::api::Route;
+use crate::world::ids::{ActorId, ClientId, MasterId, NodeId};
+use crate::world::messages::command::{Command, NodeProcess};
+use crate::world::messages::disturbance::{MasterProcess, Signal};
+use crate::world::messages::effects::{Outcome, Reply, ReplyTo, Request};
+use crate::world::messages::event::Event;
+use crate::world::messages::membership::MemberChange;
+use crate::world::messages::reported::{Goal, Reported, StaticPod};
+use crate::world::store::{ApiError, Change, Component};
+use crate::world::tables::watch::ClientKind;
+
+/// How a command proceeds after it is dispatched.
+enum CommandDispatch {
+    /// The command is an API write, and the API will respond.
+    Write(Change),
+    /// The command succeeded or failed immediately.
+    Over(Outcome),
+    /// The command is in progress. The code that completes it sends the response.
+    UnderWay,
+}
+
+impl World {
+    /// Creates the API client of an operator's tool. `rate` is its (QPS, burst) limit.
+    pub fn add_operator(&mut self, actor: ActorId, rate: (u32, u32)) -> ClientId {
+        let version = self.spec.control_plane.to;
+        let name = crate::base::Name::new("operator").part(actor.index() as u64);
+        let client = self.add_client(ClientKind::Operator(actor), name, Route::Balanced, version);
+        self.api.set_rate(client, rate);
+        self.api.client_began(client, &mut ctx!(self));
+        client
+    }
+
+    /// Fills `pods` with each control-plane node's static pods, and returns whether the operator's client can reach the
+    /// API.
+    pub fn reported(&mut self, client: ClientId, pods: &mut Vec<[StaticPod; 4]>) -> Result<(), ApiError> {
+        pods.clear();
+        let serves = self.etcd.serving_predicate();
+        for master in self.masters.ids() {
+            let pod =
+                |process, ready, runs| StaticPod { version: self.static_pods.started(master, process), ready, runs };
+            let (manager, scheduler) = (self.controllers.is_running(master), self.schedulers.is_running(master));
+            pods.push([
+                pod(MasterProcess::Etcd, serves(master), self.etcd.is_running(master)),
+                pod(MasterProcess::ApiServer, self.api.is_ready(master), self.api.is_running(master)),
+                pod(MasterProcess::ControllerManager, manager, manager),
+                pod(MasterProcess::Scheduler, scheduler, scheduler),
+            ]);
+        }
+        self.api.probe(client, &mut ctx!(self))
+    }
+
+    /// Whether an operator's failed API request could succeed on retry even if the cluster does not change.
+    pub fn may_answer(&mut self, client: ClientId) -> bool {
+        self.api.may_answer(client, &ctx!(self))
+    }
+
+    /// Builds an actor's view of the cluster from the results of `reported`.
+    pub fn view<'a>(&'a self, api: Result<(), ApiError>, static_pods: &'a [[StaticPod; 4]]) -> Reported<'a> {
+        Reported {
+            now: self.now,
+            api,
+            spec: &self.spec,
+            goal: Goal::of(&self.spec.control_plane),
+            members: self.etcd.member_list(),
+            flattered: self.flattered,
+            mark: (!self.changes.are_of_machines()).then_some(self.machines_changed),
+            fleet: Some(self.cloud.fleet()),
+            store: &self.store,
+            instances: self.cloud.instances(),
+            census: self.cloud.instance_index(),
+            static_pods,
+            refused: self.cloud.refused(),
+            grown: self.cloud.grown_by(),
+            rebalanced: self.cloud.removed_by_rebalancing(),
+            workers_only: false,
+            balanced: self.api.balanced(),
+            draws: &self.draws,
+            traffic: Some(&self.traffic),
+        }
+    }
+
+    /// Executes an actor's command, where `order` is its sequence number. API commands complete when the API responds.
+    /// Most cloud and shell commands complete immediately.
+    pub fn order(&mut self, actor: ActorId, client: ClientId, order: u32, command: Command) {
+        let to = ReplyTo::Actor { actor, order };
+        match self.dispatch_command(command, to) {
+            CommandDispatch::Write(change) => {
+                self.out.requests.push(Request { client, change, reply: Reply::Always(to) })
+            }
+            CommandDispatch::Over(result) => {
+                self.out.queue.push(self.now, Event::Answer { to, result });
+            }
+            CommandDispatch::UnderWay => {}
+        }
+        self.flush_effects();
+    }
+
+    fn dispatch_command(&mut self, command: Command, to: ReplyTo) -> CommandDispatch {
+        match command {
+            Command::Cordon(node) => return CommandDispatch::Write(Change::Cordon { node, unschedulable: true }),
+            Command::Uncordon(node) => return CommandDispatch::Write(Change::Cordon { node, unschedulable: false }),
+            Command::TaintForUpdate(node) => {
+                return CommandDispatch::Write(Change::PreferNoSchedule { node, tainted: true });
+            }
+            Command::UntaintForUpdate(node) => {
+                return CommandDispatch::Write(Change::PreferNoSchedule { node, tainted: false });
+            }
+            Command::TaintOutOfService(node) => {
+                return CommandDispatch::Write(Change::OutOfService { node, tainted: true });
+            }
+            Command::UntaintOutOfService(node) => {
+                return CommandDispatch::Write(Change::OutOfService { node, tainted: false });
+            }
+            Command::ExcludeFromBalancers(node) => {
+                return CommandDispatch::Write(Change::ExcludeFromBalancers { node, excluded: true });
+            }
+            Command::IncludeInBalancers(node) => {
+                return CommandDispatch::Write(Change::ExcludeFromBalancers { node, excluded: false });
+            }
+            Command::Evict { pod, grace } => return CommandDispatch::Write(Change::Evict { pod, grace }),
+            Command::Delete { pod, grace } => return CommandDispatch::Write(Change::DeletePod { pod, grace }),
+            Command::DeleteNode(node) => return CommandDispatch::Write(Change::DeleteNode { node }),
+            Command::RestartRollout(app) => return CommandDispatch::Write(Change::NewTemplate { app }),
+            Command::Deliver(app, delivery) => return CommandDispatch::Write(Change::Deliver { app, delivery }),
+            Command::Snapshot => return CommandDispatch::Over(self.take_etcd_snapshot()),
+            Command::Restore => {
+                return self
+                    .start_etcd_restore(Some(to))
+                    .map_or_else(|error| CommandDispatch::Over(Err(error)), |()| CommandDispatch::UnderWay);
+            }
+            Command::RemoveMember(master) => {
+                self.api.retire_managed_replica(master, &mut ctx!(self));
+                self.submit_member_change(MemberChange::Remove(master), Requester::Operator(to));
+                return CommandDispatch::UnderWay;
+            }
+            Command::MoveLeader { from, to } => self.etcd.move_leader(from, to, &mut ctx!(self)),
+            Command::DeregisterServer(master) => self.api.deregister(master, &mut ctx!(self)),
+            Command::DeregisterNode(node) => self.balancers.deregister(node, &mut ctx!(self)),
+            Command::Terminate(node) => self.cloud.terminate(node, &mut ctx!(self)),
+            Command::Detach(node) => self.cloud.detach(node, &mut ctx!(self)),
+            Command::SetTemplate { pool, version } => self.cloud.set_template(pool, version),
+            Command::Grow { pool, slot } => self.cloud.grow(pool, slot, &mut ctx!(self)),
+            Command::GrowMasters { slot } => self.cloud.grow_masters(slot, &mut ctx!(self)),
+            Command::Forgo { pool, slot } => self.cloud.forgo(Some(pool), slot),
+            Command::ForgoMaster { slot } => self.cloud.forgo(None, slot),
+            Command::SeparateGroup(pool) => self.cloud.start_second_node_group(pool),
+            Command::Retire(node) => self.cloud.retire(node, &mut ctx!(self)),
+            Command::Install { node, version } => self.cloud.install(node, version),
+            Command::Reboot(node) => self.cloud.restart(node, false, &mut ctx!(self)),
+            Command::Reimage(node) => self.cloud.restart(node, true, &mut ctx!(self)),
+            Command::StopMasterProcess { master, process, signal } => self.stop_process(master, process, signal),
+            Command::StartMasterProcess { master, process } => self.start_process(master, process),
+            Command::StopNodeProcess { node, process } => self.stop_node_process(node, process),
+            Command::StartNodeProcess { node, process } => self.start_node_process(node, process),
+            Command::SwapStaticPod { master, process, version } => {
+                self.static_pods.swap(master, process, version, &mut ctx!(self));
+            }
+        }
+        self.changes.all();
+        CommandDispatch::Over(Ok(()))
+    }
+
+    /// Starts a static pod from its replaced manifest, with new API connections.
+    pub(super) fn start_static_pod(&mut self, master: MasterId, process: MasterProcess) {
+        if let MasterProcess::ControllerManager | MasterProcess::Scheduler = process {
+            let machine = self.cloud.instances()[self.masters[master].node].version;
+            let version = self.static_pods.starts(master, process, machine);
+            let [manager, scheduler] = self.masters[master].elected;
+            let client = if process == MasterProcess::Scheduler { scheduler } else { manager };
+            self.api.client_stops(client, &mut ctx!(self));
+            self.api.client_starts(client, version, &mut ctx!(self));
+        }
+        self.start_process(master, process);
+        self.changes.all();
+    }
+
+    /// Whether a control-plane process is running.
+    pub(super) fn is_process_running(&self, master: MasterId, process: MasterProcess) -> bool {
+        match process {
+            MasterProcess::Etcd => self.etcd.is_running(master),
+            MasterProcess::ApiServer => self.api.is_running(master),
+            MasterProcess::ControllerManager => self.controllers.is_running(master),
+            MasterProcess::Scheduler => self.schedulers.is_running(master),
+        }
+    }
+
+    pub(super) fn stop_process(&mut self, master: MasterId, process: MasterProcess, signal: Signal) {
+        match process {
+            MasterProcess::Etcd => self.etcd.signal(master, signal, &mut ctx!(self)),
+            MasterProcess::ApiServer => self.api.signal(master, signal, &mut ctx!(self)),
+            MasterProcess::ControllerManager => {
+                self.stop_elected_component(master, Component::ControllerManager, signal)
+            }
+            MasterProcess::Scheduler => self.stop_elected_component(master, Component::Scheduler, signal),
+        }
+    }
+
+    /// Signals a controller manager or scheduler, and closes its connection to the local API server.
+    pub(super) fn stop_elected_component(&mut self, master: MasterId, component: Component, signal: Signal) {
+        match component {
+            Component::ControllerManager => self.controllers.signal(master, signal, &mut ctx!(self)),
+            Component::Scheduler => self.schedulers.signal(master, signal, &mut ctx!(self)),
+        }
+        let client = self.masters[master].elected[component as usize];
+        self.api.process_is(client, false, &mut ctx!(self));
+    }
+
+    pub(super) fn start_process(&mut self, master: MasterId, process: MasterProcess) {
+        let node = self.masters[master].node;
+        let in_the_way = match process {
+            MasterProcess::ApiServer => self.api.holds_port(master),
+            MasterProcess::Etcd | MasterProcess::ControllerManager | MasterProcess::Scheduler => {
+                self.is_process_running(master, process)
+            }
+        };
+        if in_the_way || !self.net.host(node).powered {
+            return;
+        }
+        let version = self.static_pods.starts(master, process, self.cloud.instances()[node].version);
+        match process {
+            MasterProcess::Etcd => {
+                let version = self.etcd_version(version);
+                self.etcd.start(master, version, &mut ctx!(self));
+            }
+            MasterProcess::ApiServer => self.api.start(master, node, version, &mut ctx!(self)),
+            MasterProcess::ControllerManager => {
+                self.start_elected_component(master, Component::ControllerManager, version)
+            }
+            MasterProcess::Scheduler => self.start_elected_component(master, Component::Scheduler, version),
+        }
+    }
+
+    fn start_elected_component(&mut self, master: MasterId, component: Component, version: Version) {
+        let client = self.masters[master].elected[component as usize];
+        self.api.process_is(client, true, &mut ctx!(self));
+        match component {
+            Component::ControllerManager => self.controllers.start(master, version, &mut ctx!(self)),
+            Component::Scheduler => self.schedulers.start(master, version, &mut ctx!(self)),
+        }
+    }
+
+    pub(super) fn stop_node_process(&mut self, node: NodeId, process: NodeProcess) {
+        match process {
+            NodeProcess::Kubelet => {
+                self.kubelets.stops(node, &mut ctx!(self));
+                // Record the kubelet's last heartbeat while its API client is still connected.
+                self.flush_effects();
+                self.api.client_stops(self.kubelet_clients[node], &mut ctx!(self));
+            }
+            NodeProcess::Proxy => {
+                self.proxies.stops(node);
+                self.on_proxy_idle(node);
+                if let Some(client) = self.proxies.client(node) {
+                    self.api.client_stops(client, &mut ctx!(self));
+                }
+            }
+        }
+    }
+
+    pub(super) fn start_node_process(&mut self, node: NodeId, process: NodeProcess) {
+        let version = self.cloud.instances()[node].version;
+        if !self.net.host(node).powered {
+            return;
+        }
+        match process {
+            NodeProcess::Kubelet if self.kubelets.is_down(node) => {
+                self.api.client_starts(self.kubelet_clients[node], version, &mut ctx!(self));
+                self.kubelets.starts(node, version, &mut ctx!(self));
+            }
+            NodeProcess::Proxy if !self.proxies.is_running(node) => {
+                if let Some(client) = self.proxies.client(node) {
+                    self.api.client_starts(client, version, &mut ctx!(self));
+                    self.proxies.starts(node, version, &mut ctx!(self));
+                }
+            }
+            NodeProcess::Kubelet | NodeProcess::Proxy => {}
+        }
+    }
+}

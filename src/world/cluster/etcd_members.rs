@@ -1,0 +1,91 @@
+//! Adds control-plane nodes, and routes etcd membership changes and their results.
+
+use crate::base::Id;
+use crate::world::cluster::{ControlPlaneReplica, World, ctx};
+use crate::world::ids::{MasterId, NodeId, RequestId, ZoneId};
+use crate::world::messages::effects::{Outcome, ReplyTo};
+use crate::world::messages::event::Event;
+use crate::world::messages::membership::{MemberChange, MemberRefusal};
+use crate::world::store::ApiError;
+
+/// First request id for etcd membership changes. Synthetic probes use the next higher bit, and API clients count up
+/// from zero.
+const FIRST_REQUEST_ID: u32 = 1 << 30;
+
+/// The requester of an etcd membership change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Requester {
+    /// An upgrade tool or other external actor.
+    Operator(ReplyTo),
+    /// A control-plane node that is joining.
+    Join(MasterId),
+}
+
+/// etcd membership changes that are waiting for a result.
+#[derive(Clone, Debug, Default)]
+pub(super) struct PendingMemberChanges {
+    next: u32,
+    waiting: Vec<(RequestId, Requester)>,
+}
+
+impl PendingMemberChanges {
+    /// Whether `request` is an etcd membership change.
+    pub(super) fn is_member_change(&self, request: RequestId) -> bool {
+        request.0 & FIRST_REQUEST_ID != 0
+    }
+}
+
+impl World {
+    /// Launches an additional control-plane node, which is not an etcd member yet.
+    pub(super) fn launch_control_plane_node(&mut self, slot: u32, zone: ZoneId) {
+        // Do not add a node if etcd already has its maximum number of members.
+        let Some(master) = self.etcd.add_place(&mut ctx!(self)) else { return };
+        debug_assert_eq!(
+            master.index(),
+            self.masters.len(),
+            "a control-plane node was added to the simulation out of index order"
+        );
+        let (instance, incarnation) = self.cloud.grown_master(master, slot, zone);
+        let version = instance.version;
+        let elected = self.add_leader_election_clients(master, version);
+        self.masters.push(ControlPlaneReplica { node: NodeId::from_index(self.cloud.instances().len()), elected });
+        self.controllers.add_master(elected[0]);
+        self.schedulers.add_master(elected[1]);
+        self.static_pods.add_master(version);
+        self.api.add_server(self.masters[master].node, version, false, &ctx!(self));
+        let node = self.add_instance(instance, incarnation, false);
+        self.cloud.surged(node, &ctx!(self));
+        self.cloud.launched(node, &mut ctx!(self));
+    }
+
+    /// Submits a membership change to etcd on behalf of `asker`.
+    pub(super) fn submit_member_change(&mut self, change: MemberChange, asker: Requester) {
+        let request = RequestId(FIRST_REQUEST_ID | self.member_orders.next);
+        self.member_orders.next = (self.member_orders.next + 1) & (FIRST_REQUEST_ID - 1);
+        // Register the request first, because its result may arrive during the call below.
+        self.member_orders.waiting.push((request, asker));
+        if let Err(refusal) = self.etcd.reconfigure(change, request, &mut ctx!(self)) {
+            // kubeadm treats "member already exists" as success.
+            let there = refusal == MemberRefusal::Exists && self.etcd.standing(change.member()).is_some();
+            let error = match refusal {
+                MemberRefusal::NoLeader => ApiError::Unavailable,
+                MemberRefusal::NotFound => ApiError::NotFound,
+                _ => ApiError::Members,
+            };
+            self.on_member_change_result(request, if there { Ok(()) } else { Err(error) });
+        }
+    }
+
+    /// Delivers the result of an etcd membership change to its requester.
+    pub(super) fn on_member_change_result(&mut self, request: RequestId, result: Outcome) {
+        self.changes.all();
+        let waiting = &mut self.member_orders.waiting;
+        let Some(place) = waiting.iter().position(|(id, _)| *id == request) else { return };
+        match waiting.swap_remove(place).1 {
+            Requester::Operator(to) => {
+                self.out.queue.push(self.now, Event::Answer { to, result });
+            }
+            Requester::Join(master) => self.joins.answered(master, result.is_ok(), &mut ctx!(self)),
+        }
+    }
+}

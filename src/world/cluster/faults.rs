@@ -1,0 +1,171 @@
+//! Injects faults into the cluster and repairs them.
+
+use crate::world::cluster::{World, ctx};
+use crate::world::components::kubelet::KubeletFlaw;
+use crate::world::ids::{MasterId, NodeId, PodId, ZoneId};
+use crate::world::messages::command::NodeProcess;
+use crate::world::messages::disturbance::Disturbance;
+use crate::world::messages::effects::Notice;
+use crate::world::messages::reported::Instance;
+use crate::world::store::Change;
+
+impl World {
+    /// Injects a fault or applies a repair.
+    pub fn disturb(&mut self, disturbance: Disturbance) {
+        match disturbance {
+            // The upgrade tool runs outside the cluster, so the simulation driver stops and starts it.
+            Disturbance::StopPlan | Disturbance::StartPlan => return,
+            Disturbance::Etcd(what) => self.etcd.befalls(what, &mut ctx!(self)),
+            Disturbance::Api(what) => self.api.befalls(what, &mut ctx!(self)),
+            Disturbance::Kubelet(what) => self.kubelets.befalls(what, &mut ctx!(self)),
+            Disturbance::Cloud(what) => self.cloud.befalls(what, &mut ctx!(self)),
+            Disturbance::Traffic(what) => self.traffic.befalls(what, &mut ctx!(self)),
+            Disturbance::PowerOff(node) => self.power_off(node),
+            Disturbance::PowerOn(node) => self.cloud.boots(node, &mut ctx!(self)),
+            Disturbance::ZoneOff(zone) => self.for_each_instance_in_zone(zone, true, World::power_off),
+            Disturbance::ZoneOn(zone) => {
+                self.for_each_instance_in_zone(zone, false, |world, node| world.cloud.boots(node, &mut ctx!(world)))
+            }
+            Disturbance::ZoneLinked { zone, linked } => {
+                self.for_each_instance_in_zone(zone, true, |world, node| world.set_network_link(node, linked))
+            }
+            Disturbance::CutLink(node) => self.set_network_link(node, false),
+            Disturbance::MendLink(node) => self.set_network_link(node, true),
+            Disturbance::Flap { node, down, up } => self.cloud.flaps(node, (down, up), &mut ctx!(self)),
+            Disturbance::MendFlap(node) => self.cloud.settles(node, &mut ctx!(self)),
+            Disturbance::HangBoot(node) => self.cloud.boot_hangs(node, self.net.host(node).powered),
+            Disturbance::MendBoot(node) => self.cloud.boot_is_mended(node, &mut ctx!(self)),
+            Disturbance::CloudTrouble(trouble) => self.cloud.trouble_begins(trouble),
+            Disturbance::CloudMends(trouble) => self.cloud.trouble_ends(trouble, &mut ctx!(self)),
+            Disturbance::FlawedImage { pool, flaw, is } => self.cloud.image_is_flawed(pool, flaw, is),
+            Disturbance::StopProcess { master, process, signal } => self.stop_process(master, process, signal),
+            Disturbance::StartProcess { master, process } => self.start_process(master, process),
+            Disturbance::ClockPace { master, pace } => self.set_clock_speed(master, pace),
+            Disturbance::VolumesHang { node, hang } => self.controllers.volumes_hang(node, hang, &mut ctx!(self)),
+            Disturbance::CutApi { from_etcd } => self.set_api_partition(from_etcd, true),
+            Disturbance::MendApi { from_etcd } => self.set_api_partition(from_etcd, false),
+            Disturbance::Overload { master, wait } => self.api.set_queue(master, wait),
+            Disturbance::BalancerLags(by) => self.api.balancer_lags(by),
+            Disturbance::BalancerFlaps { master, turns } => self.api.balancer_flaps(master, turns, &mut ctx!(self)),
+            Disturbance::Flatter { false_health } => self.flattered = false_health,
+            Disturbance::EtcdFull { full } => self.api.set_etcd_full(full, &mut ctx!(self)),
+            Disturbance::SlowDisk { master, fsync } => self.etcd.set_slow_disk(master, fsync, &mut ctx!(self)),
+            Disturbance::EtcdPeers { master, linked } => self.set_etcd_peer_link(master, linked),
+            Disturbance::CutFromLeader(master) => self.etcd.cut_from_leader(master, &mut ctx!(self)),
+            Disturbance::MendPaths(master) => self.etcd.mend_paths(master, &mut ctx!(self)),
+            Disturbance::CorruptMember { master, corrupt: true } => self.etcd.corrupt(master),
+            Disturbance::CorruptMember { master, corrupt: false } => self.etcd.mend_data(master, &mut ctx!(self)),
+            Disturbance::LoseEtcd => self.destroy_etcd_data(),
+            // The restore fails harmlessly if there is no snapshot.
+            Disturbance::RestoreEtcd => {
+                let _ = self.start_etcd_restore(None);
+            }
+            Disturbance::RestartKubelet(node) => self.kubelets.restart(node, &mut ctx!(self)),
+            Disturbance::FailKubelet(node) => self.set_kubelet_failed(node, true),
+            Disturbance::MendKubelet(node) => self.set_kubelet_failed(node, false),
+            Disturbance::RestartProxy(node) => self.restart_proxy(node),
+            Disturbance::RegistryIs(registry) => self.kubelets.set_registry(registry),
+            Disturbance::SlowNode { node, factor } => self.set_node_slowdown(node, factor),
+            Disturbance::CrashPod(pod) => self.crash_pod(pod),
+            Disturbance::CrashSandbox(pod) => self.kubelets.sandbox_died(pod, &mut ctx!(self)),
+            Disturbance::DeletePod(pod) => self.delete_pod(pod),
+            Disturbance::ContainersEnd { whom, after, at_once } => {
+                self.kubelets.containers_end(whom, after, at_once, &mut ctx!(self));
+            }
+            Disturbance::ContainersLive(whom) => self.kubelets.spare(whom),
+            Disturbance::Deaf { app, is } => self.traffic.set_deaf(app, is, &mut ctx!(self)),
+            Disturbance::Dns { answers } => self.traffic.set_dns(answers, &mut ctx!(self)),
+        }
+        self.changes.all();
+        self.flush_effects();
+    }
+
+    /// Connects all load-balanced API clients to one API server.
+    pub(crate) fn pin_clients_to_api_server(&mut self, master: MasterId) {
+        self.api.pin_clients_to(master, &mut ctx!(self));
+        self.flush_effects();
+    }
+
+    fn set_clock_speed(&mut self, master: MasterId, pace: u32) {
+        self.controllers.set_pace(master, pace);
+        self.schedulers.set_pace(master, pace);
+    }
+
+    fn set_node_slowdown(&mut self, node: NodeId, factor: u32) {
+        self.kubelets.set_pace(node, factor);
+        self.traffic.set_slow(node, factor > 1, &mut ctx!(self));
+    }
+
+    fn crash_pod(&mut self, pod: PodId) {
+        self.traffic.sigkill(pod, &mut ctx!(self));
+        self.kubelets.container_exited(pod, &mut ctx!(self));
+    }
+
+    fn set_network_link(&mut self, node: NodeId, linked: bool) {
+        self.net.host_mut(node).linked = linked;
+        self.out.notices.push(Notice::HostChanged(node));
+    }
+
+    fn set_etcd_peer_link(&mut self, master: MasterId, linked: bool) {
+        let node = self.masters[master].node;
+        self.net.host_mut(node).peers = linked;
+        self.out.notices.push(Notice::HostChanged(node));
+    }
+
+    fn set_kubelet_failed(&mut self, node: NodeId, fails: bool) {
+        if fails {
+            self.stop_node_process(node, NodeProcess::Kubelet);
+            self.kubelets.set_flaw(node, Some(KubeletFlaw::NeverStarts));
+        } else {
+            self.kubelets.set_flaw(node, None);
+            self.start_node_process(node, NodeProcess::Kubelet);
+        }
+    }
+
+    fn restart_proxy(&mut self, node: NodeId) {
+        let version = self.cloud.instances()[node].version;
+        self.proxies.stops(node);
+        self.proxies.starts(node, version, &mut ctx!(self));
+    }
+
+    fn delete_pod(&mut self, pod: PodId) {
+        let done = self.commit(&Change::DeletePod { pod, grace: None });
+        debug_assert!(
+            done.is_ok() || self.store.pods().now(pod).gone,
+            "the simulated API server failed to delete a pod that still exists"
+        );
+    }
+
+    fn power_off(&mut self, node: NodeId) {
+        self.cloud.power_off(node, &mut ctx!(self));
+        self.on_power_off(node);
+    }
+
+    /// Calls `act`, in id order, on each non-terminated instance in `zone` whose power state equals `powered`.
+    fn for_each_instance_in_zone(&mut self, zone: ZoneId, powered: bool, act: impl Fn(&mut World, NodeId)) {
+        let here = |(node, instance): (NodeId, &Instance)| {
+            let inside = instance.zone == zone && instance.running;
+            (inside && self.net.host(node).powered == powered).then_some(node)
+        };
+        let nodes: Vec<NodeId> = self.cloud.instances().entries().filter_map(here).collect();
+        nodes.into_iter().for_each(|node| act(self, node));
+    }
+
+    fn set_api_partition(&mut self, from_etcd: bool, cut: bool) {
+        match from_etcd {
+            true => {
+                self.net.etcd_cut = cut;
+                for master in self.masters.ids() {
+                    self.notify_etcd_health(master);
+                }
+                if !cut {
+                    self.api.etcd_reached(&mut ctx!(self));
+                }
+            }
+            false => {
+                self.net.api_cut = cut;
+                self.api.path_changed(&mut ctx!(self));
+            }
+        }
+    }
+}

@@ -1,0 +1,82 @@
+//! Detects injected faults that can no longer affect a run. Either their target is gone, or they are still latent (a
+//! boot that would hang, corrupt data not yet read, a skewed clock not yet used for a lease) and the rest of the
+//! upgrade will not trigger them.
+
+use crate::base::Name;
+use crate::world::cluster::World;
+use crate::world::components::cloud::CloudDisturbance;
+use crate::world::components::etcd::EtcdDisturbance;
+use crate::world::components::kubelet::{Doomed, KubeletDisturbance};
+use crate::world::messages::disturbance::Disturbance;
+use crate::world::store::{Component, LeaseObject, Revision};
+
+/// The latest event that could have triggered a latent fault. If this value is unchanged, there has been no new
+/// trigger.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum FaultTrigger {
+    /// An instance's stable name and boot count. The name is used because ids can differ between runs.
+    Boot((Name, u32)),
+    /// The start count of an etcd member's process.
+    Start(u32),
+    /// The controller manager's and the scheduler's leases, each with the revision at which its holder last changed.
+    Leases([(LeaseObject, Revision); 2]),
+}
+
+impl World {
+    /// Whether the fault repaired by `mends` can have no further effect, given that the run would reach `end` without
+    /// more faults. That is so if its target is gone, or if it is latent and nothing will trigger it.
+    pub(crate) fn is_fault_inert(&self, mends: Disturbance, end: &World) -> bool {
+        let last = self.last_fault_trigger(mends);
+        self.is_fault_target_gone(mends) || last.is_some() && last == end.last_fault_trigger(mends)
+    }
+
+    /// Whether injecting `disturbance` now would do nothing: restarting a stopped kubelet, or a kube-proxy that carries
+    /// no traffic.
+    pub(crate) fn is_noop_fault(&self, disturbance: Disturbance) -> bool {
+        match disturbance {
+            Disturbance::RestartProxy(node) => self.proxies.client(node).is_none(),
+            Disturbance::Kubelet(KubeletDisturbance::Restart(node)) | Disturbance::RestartKubelet(node) => {
+                self.kubelets.is_down(node)
+            }
+            // Assume that any other fault has an effect. This can lengthen a run but never changes its result.
+            _ => false,
+        }
+    }
+
+    /// Whether the node or pod that the repair `mends` targets is permanently gone.
+    fn is_fault_target_gone(&self, mends: Disturbance) -> bool {
+        match mends {
+            Disturbance::PowerOn(node)
+            | Disturbance::MendLink(node)
+            | Disturbance::MendKubelet(node)
+            | Disturbance::SlowNode { node, .. }
+            | Disturbance::Cloud(CloudDisturbance::MendFlap(node) | CloudDisturbance::MendBoot(node))
+            | Disturbance::MendFlap(node)
+            | Disturbance::MendBoot(node) => !self.cloud.instances()[node].running && !self.net.host(node).powered,
+            Disturbance::Kubelet(KubeletDisturbance::ContainersLive(Doomed::Pod(pod)))
+            | Disturbance::ContainersLive(Doomed::Pod(pod)) => self.store.pods().now(pod).gone,
+            // Assume that any other target still exists. This can lengthen a run but never changes its result.
+            _ => false,
+        }
+    }
+
+    /// The latest event that could have triggered the fault repaired by `mends`. `None` if the fault has already taken
+    /// effect or needs no trigger.
+    fn last_fault_trigger(&self, mends: Disturbance) -> Option<FaultTrigger> {
+        match mends {
+            Disturbance::Cloud(CloudDisturbance::MendBoot(node)) | Disturbance::MendBoot(node) => {
+                self.cloud.current_boot(node).map(FaultTrigger::Boot)
+            }
+            Disturbance::Etcd(EtcdDisturbance::CorruptMember { master, .. })
+            | Disturbance::CorruptMember { master, .. } => {
+                self.etcd.start_count_if_intact(master).map(FaultTrigger::Start)
+            }
+            Disturbance::ClockPace { .. } => {
+                let leases = [Component::ControllerManager, Component::Scheduler].map(|led| self.store.lease(led));
+                Some(FaultTrigger::Leases(leases))
+            }
+            // Assume that any other fault has an effect. This can lengthen a run but never changes its result.
+            _ => None,
+        }
+    }
+}

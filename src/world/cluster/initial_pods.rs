@@ -1,0 +1,157 @@
+//! Creates and places the pods that exist before the upgrade.
+
+use std::collections::BTreeMap;
+
+use crate::base::Id;
+use crate::world::cluster::begin::{NeverHealthy, SHARED_VOLUME_REASON};
+use crate::world::cluster::{World, ctx};
+use crate::world::ids::{AppId, NodeId, PodId};
+use crate::world::spec::{InitialPod, PodHealth, WorkloadKind};
+use crate::world::store::{Change, Endpoint, Phase};
+
+impl World {
+    /// Binds the pods that the scenario lists to their nodes, and lets the scheduler place all others.
+    pub(super) fn place_initial_pods(&mut self) -> Result<(), NeverHealthy> {
+        let unbound = self.create_listed_pods();
+        self.schedulers.prepare(&mut ctx!(self));
+        // DaemonSet pods arrive with their nodes, before all others.
+        let (daemons, others): (Vec<AppId>, Vec<AppId>) =
+            self.spec.apps.ids().partition(|app| self.spec.apps[*app].is_daemon());
+        let mut pending = Vec::new();
+        for app in daemons.into_iter().chain(others) {
+            let own = self.store.pods_of(app).to_vec();
+            for pod in own.iter().filter(|pod| unbound.get(pod).is_some_and(|(_, initial)| !initial.is_pending)) {
+                pending.extend(self.schedule_initial_pod(*pod).err().map(|why| (*pod, why)));
+            }
+            for index in self.initial_pod_indices(app).into_iter().skip(own.len()) {
+                if !self.may_create_pod(app) {
+                    break;
+                }
+                let pod = self.create_pod(app, index);
+                pending.extend(self.schedule_initial_pod(pod).err().map(|why| (pod, why)));
+            }
+            self.add_initial_endpoints(app);
+        }
+        self.retry_pending_pods(&mut pending);
+        for (pod, (listed, _)) in unbound.into_iter().filter(|(_, (_, initial))| initial.is_pending) {
+            // If it fits here, the real scheduler has a reason that is not simulated, and the pod must not count as Ready.
+            if let Ok(node) = self.schedulers.place(pod, &mut ctx!(self)) {
+                self.store.mark_never_starting(pod, listed);
+                self.bind_and_start_pod(pod, node);
+            }
+        }
+        match pending.into_iter().next() {
+            Some((pod, why)) if !self.store.layout().allows_pending => {
+                let app = self.store.pods().app(pod);
+                let pods = self.store.pods_of(app);
+                let placed = pods.iter().filter(|pod| self.store.pods().now(**pod).node.is_some()).count() as u32;
+                Err(NeverHealthy { app: self.spec.apps[app].name.clone(), placed, replicas: pods.len() as u32, why })
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// Creates the listed pods and binds those that name a node. Returns the others, with their index in the list.
+    fn create_listed_pods(&mut self) -> BTreeMap<PodId, (usize, InitialPod)> {
+        let mut unbound = BTreeMap::new();
+        for app in self.spec.apps.ids() {
+            let pods = self.store.layout().workload(app).pods.clone();
+            let is_stateful = self.spec.apps[app].is_stateful();
+            for (listed, initial) in pods.into_iter().enumerate() {
+                let pod = self.create_pod(app, is_stateful.then_some(listed as u32));
+                match initial.node {
+                    Some(node) => self.bind_and_start_pod(pod, node),
+                    None => drop(unbound.insert(pod, (listed, initial))),
+                }
+            }
+        }
+        unbound
+    }
+
+    /// Whether a workload's controller would have created one more pod before the run. An OrderedReady StatefulSet waits
+    /// for its earlier pods to be Ready.
+    fn may_create_pod(&self, app: AppId) -> bool {
+        let is_ordered = self.spec.apps[app].kind == WorkloadKind::StatefulSet { parallel: false };
+        let is_blocked = || {
+            let mut listed = self.store.layout().workload(app).pods.iter();
+            listed.any(|pod| pod.is_pending || pod.health != PodHealth::Ready)
+        };
+        self.store.exceeded_quota(app).is_none() && !(is_ordered && is_blocked())
+    }
+
+    /// Tries the pending pods again until none fits: pod affinity may have been waiting for a later workload.
+    fn retry_pending_pods(&mut self, pending: &mut Vec<(PodId, String)>) {
+        let mut before = usize::MAX;
+        while pending.len() < before {
+            before = pending.len();
+            pending.retain(|(pod, _)| {
+                let app = self.store.pods().app(*pod);
+                let rules = &self.store.layout().workload(app).rules;
+                let may_fit_now = !rules.affinity.is_empty() || !rules.spreads.is_empty();
+                let is_placed = may_fit_now && self.schedule_initial_pod(*pod).is_ok();
+                if is_placed {
+                    self.add_initial_endpoints(app);
+                }
+                !is_placed
+            });
+        }
+    }
+
+    fn schedule_initial_pod(&mut self, pod: PodId) -> Result<(), String> {
+        let node = self.schedulers.place(pod, &mut ctx!(self)).map_err(|why| why.to_string())?;
+        if self.is_volume_elsewhere(pod, node) && !self.store.layout().allows_pending {
+            return Err(SHARED_VOLUME_REASON.to_owned());
+        }
+        self.bind_and_start_pod(pod, node);
+        Ok(())
+    }
+
+    fn is_volume_elsewhere(&self, pod: PodId, node: NodeId) -> bool {
+        let attached = self.store.volume_of(pod).and_then(|volume| self.store.volume(volume).attached);
+        attached.is_some_and(|other| other != node)
+    }
+
+    /// Binds a pod. It runs unless it is one that never starts, or its volume is attached to another node.
+    fn bind_and_start_pod(&mut self, pod: PodId, node: NodeId) {
+        self.apply_initial_write(Change::Bind { pod, node });
+        if self.is_volume_elsewhere(pod, node) {
+            return;
+        }
+        match self.store.pod_health(pod) {
+            PodHealth::Ready => self.apply_initial_write(Change::PodStatus { pod, phase: Phase::Running, ready: true }),
+            PodHealth::Unready => {
+                self.apply_initial_write(Change::PodStatus { pod, phase: Phase::Running, ready: false })
+            }
+            PodHealth::NotStarting => {}
+        }
+        if let Some(volume) = self.store.volume_of(pod) {
+            self.apply_initial_write(Change::AttachVolume { volume, node });
+        }
+    }
+
+    fn add_initial_endpoints(&mut self, app: AppId) {
+        let ready = self.store.pods_of(app).iter().filter(|pod| self.store.pods().now(**pod).ready);
+        let pods = ready.map(|pod| (*pod, Endpoint::Ready)).collect();
+        self.apply_initial_write(Change::Endpoints { app, pods });
+    }
+
+    /// One entry for each initial pod: its ordinal in a StatefulSet, its node in a DaemonSet, otherwise `None`.
+    fn initial_pod_indices(&self, app: AppId) -> Vec<Option<u32>> {
+        let workload = &self.spec.apps[app];
+        match workload.kind {
+            WorkloadKind::Deployment => vec![None; workload.replicas as usize],
+            WorkloadKind::StatefulSet { .. } => (0..workload.replicas).map(Some).collect(),
+            WorkloadKind::DaemonSet { .. } => {
+                let nodes = self.cloud.instances().entries();
+                let suited = nodes.filter(|(node, at)| self.store.node_allows(&self.spec, app, *node, at.pool));
+                suited.map(|(node, _)| Some(node.0)).collect()
+            }
+        }
+    }
+
+    fn create_pod(&mut self, app: AppId, index: Option<u32>) -> PodId {
+        let set = self.store.deployments().now(app).sets[0];
+        self.apply_initial_write(index.map_or(Change::CreatePod { set }, |index| Change::CreatePodAt { set, index }));
+        PodId::from_index(self.store.pods().len() - 1)
+    }
+}

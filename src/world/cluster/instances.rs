@@ -1,0 +1,162 @@
+//! Applies instance lifecycle events (launch, boot, shutdown) to the components that run on the instance.
+
+use crate::base::Version;
+use crate::world::cluster::{World, ctx};
+use crate::world::components::cloud::CloudNotice;
+use crate::world::components::kubelet::KubeletFlaw;
+use crate::world::ids::{NodeId, PoolId, ZoneId};
+use crate::world::messages::disturbance::{Flaw, MasterProcess, Signal};
+use crate::world::store::{Component, Revision};
+
+impl World {
+    #[inline(never)]
+    pub(super) fn on_cloud_notice(&mut self, notice: CloudNotice) {
+        match notice {
+            CloudNotice::Launches(node, zone) => self.launch_replacement(node, zone),
+            CloudNotice::Grows(pool, slot, zone) => self.launch_additional_node(pool, slot, zone),
+            CloudNotice::GrowsMasters(slot, zone) => self.launch_control_plane_node(slot, zone),
+            CloudNotice::MachineUp(node) => self.on_instance_booted(node),
+            CloudNotice::ShutsDown(node) => self.kubelets.shuts_down(node, &mut ctx!(self)),
+            CloudNotice::MachineStops(node) => self.on_instance_shutdown(node),
+            CloudNotice::MachineOff(node) => {
+                self.kill_remaining_services(node);
+                self.on_power_off(node);
+                // Termination destroys the instance and its disk, unlike a power loss.
+                self.kubelets.wiped(node, self.now);
+                self.controllers.machine_gone(node, &mut ctx!(self));
+            }
+            CloudNotice::MachineRestarts(node, wiped) => {
+                self.kill_remaining_services(node);
+                self.reboot_instance(node, wiped);
+            }
+            CloudNotice::Linked(node, linked) => {
+                self.net.host_mut(node).linked = linked;
+                self.on_host_changed(node);
+            }
+        }
+    }
+
+    fn on_instance_shutdown(&mut self, node: NodeId) {
+        self.kubelets.machine_stops(node, &mut ctx!(self));
+        if let Some(master) = self.control_plane_replica_on(node) {
+            self.stop_elected_component(master, Component::ControllerManager, Signal::Term);
+            self.stop_elected_component(master, Component::Scheduler, Signal::Term);
+            self.api.resigns(master, &mut ctx!(self));
+            self.api.signal(master, Signal::Term, &mut ctx!(self));
+            self.etcd.signal(master, Signal::Term, &mut ctx!(self));
+        }
+    }
+
+    /// Kills a node's API server at the end of a shutdown. systemd kills remaining services before it stops the
+    /// network, so clients see their connections close.
+    fn kill_remaining_services(&mut self, node: NodeId) {
+        let closes = self.spec.control_plane.machine.closes_sockets;
+        if let Some(master) = self.control_plane_replica_on(node).filter(|_| closes) {
+            self.api.signal(master, Signal::Kill, &mut ctx!(self));
+        }
+    }
+
+    /// Powers a node off. Its remaining processes stop without closing their connections.
+    pub(super) fn on_power_off(&mut self, node: NodeId) {
+        self.net.host_mut(node).powered = false;
+        // kube-proxy's kernel rules do not survive a power-off.
+        self.rules.set(node, Revision(0));
+        self.on_host_changed(node);
+        if let Some(master) = self.control_plane_replica_on(node) {
+            self.static_pods.machine_off(master);
+            self.joins.ends(master);
+            self.etcd.signal(master, Signal::Kill, &mut ctx!(self));
+            self.api.signal(master, Signal::Kill, &mut ctx!(self));
+            self.controllers.signal(master, Signal::Kill, &mut ctx!(self));
+            self.schedulers.signal(master, Signal::Kill, &mut ctx!(self));
+            for client in self.masters[master].elected {
+                self.api.client_stops(client, &mut ctx!(self));
+            }
+        }
+        for pod in self.store.pods_on(node).to_vec() {
+            self.stop_ingress_controller(pod);
+        }
+        self.kubelets.machine_off(node, &mut ctx!(self));
+        self.api.client_stops(self.kubelet_clients[node], &mut ctx!(self));
+        self.proxies.stops(node);
+        self.on_proxy_idle(node);
+        if let Some(client) = self.proxies.client(node) {
+            self.api.client_stops(client, &mut ctx!(self));
+        }
+    }
+
+    /// Launches the replacement for `node` in `zone`.
+    fn launch_replacement(&mut self, node: NodeId, zone: ZoneId) {
+        let (mut instance, incarnation) = self.cloud.successor(node);
+        instance.zone = zone;
+        let successor = self.add_instance(instance, incarnation, false);
+        if let Some(master) = self.cloud.instances()[successor].master {
+            self.masters[master].node = successor;
+            self.static_pods.machine_replaced(master);
+        }
+        self.cloud.launched(successor, &mut ctx!(self));
+    }
+
+    /// Launches an additional instance in a node pool.
+    fn launch_additional_node(&mut self, pool: PoolId, slot: u32, zone: ZoneId) {
+        let (mut instance, incarnation) = self.cloud.grown(pool, slot, &self.spec.pools[pool].name);
+        instance.zone = zone;
+        let node = self.add_instance(instance, incarnation, false);
+        self.cloud.surged(node, &ctx!(self));
+        self.cloud.launched(node, &mut ctx!(self));
+    }
+
+    /// Powers a rebooting node off and boots it again. The instance still exists in the cloud, so its Node object
+    /// remains.
+    fn reboot_instance(&mut self, node: NodeId, wiped: bool) {
+        self.on_power_off(node);
+        if wiped {
+            self.kubelets.wiped(node, self.now);
+        }
+        self.cloud.reboots(node, &mut ctx!(self));
+    }
+
+    /// Starts a node's processes after it has booted.
+    fn on_instance_booted(&mut self, node: NodeId) {
+        let version = self.cloud.instances()[node].version;
+        self.net.host_mut(node).powered = true;
+        self.on_host_changed(node);
+        if let Some(master) = self.control_plane_replica_on(node) {
+            let [etcd, server, manager, scheduler] =
+                MasterProcess::ALL.map(|process| self.static_pods.starts(master, process, version));
+            match self.etcd.standing(master) {
+                Some(_) => {
+                    let etcd = self.etcd_version(etcd);
+                    self.etcd.start(master, etcd, &mut ctx!(self));
+                }
+                None => self.joins.begins(master, version, &mut ctx!(self)),
+            }
+            self.api.register(master);
+            self.api.start(master, node, server, &mut ctx!(self));
+            let [of_manager, of_scheduler] = self.masters[master].elected;
+            self.api.client_starts(of_manager, manager, &mut ctx!(self));
+            self.api.client_starts(of_scheduler, scheduler, &mut ctx!(self));
+            self.controllers.start(master, manager, &mut ctx!(self));
+            self.schedulers.start(master, scheduler, &mut ctx!(self));
+        }
+        match self.cloud.flaw(node) {
+            Some(Flaw::NeverRegisters) => self.kubelets.set_flaw(node, Some(KubeletFlaw::NeverRegisters)),
+            Some(Flaw::NeverReady) => self.kubelets.set_flaw(node, Some(KubeletFlaw::NeverReady)),
+            Some(Flaw::NeverBoots) | None => {}
+        }
+        self.api.client_starts(self.kubelet_clients[node], version, &mut ctx!(self));
+        self.kubelets.machine_up(node, version, &mut ctx!(self));
+        // If kube-proxy is modelled as a workload, it starts with its pod instead.
+        if let Some(client) = self.proxies.client(node)
+            && !self.spec.apps.iter().any(|app| app.is_kube_proxy)
+        {
+            self.api.client_starts(client, version, &mut ctx!(self));
+            self.proxies.starts(node, version, &mut ctx!(self));
+        }
+    }
+
+    /// The etcd version installed on a control-plane node of this Kubernetes version.
+    pub(super) fn etcd_version(&self, version: Version) -> Version {
+        self.spec.control_plane.etcd_of(version)
+    }
+}

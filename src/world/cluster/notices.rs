@@ -1,0 +1,251 @@
+//! Dispatches each `Notice` to the components that it affects.
+
+use crate::world::cluster::etcd_members::Requester;
+use crate::world::cluster::{World, ctx};
+use crate::world::components::api::ApiNotice;
+use crate::world::components::etcd::EtcdNotice;
+use crate::world::components::joining::JoinNotice;
+use crate::world::components::kubelet::KubeletNotice;
+use crate::world::components::static_pods::StaticPodNotice;
+use crate::world::ids::{ClientId, MasterId, NodeId, PodId};
+use crate::world::messages::command::NodeProcess;
+use crate::world::messages::disturbance::{MasterProcess, Signal};
+use crate::world::messages::effects::Notice;
+use crate::world::messages::fact::Fact;
+use crate::world::purpose::Purpose;
+use crate::world::store::Component;
+use crate::world::tables::serving::Serving;
+use crate::world::tables::watch::ClientKind;
+
+impl World {
+    #[inline(never)]
+    pub(super) fn dispatch_notice(&mut self, notice: Notice) {
+        match notice {
+            Notice::Kubelet(notice) => self.on_kubelet_notice(notice),
+            Notice::Api(notice) => self.on_api_notice(notice),
+            Notice::Etcd(notice) => self.on_etcd_notice(notice),
+            Notice::Cloud(notice) => self.on_cloud_notice(notice),
+            Notice::ContainerExited(pod) => self.on_container_exited(pod),
+            Notice::Serves(pod, serving) => self.set_pod_serving(pod, serving),
+            Notice::Rules(node, from, to) => self.on_proxy_rules_changed(node, from, to),
+            Notice::Routes(pod, from, to) => self.on_ingress_routes_changed(pod, from, to),
+            Notice::TargetsChanged(app) => {
+                let splice = self.balancers.publish_targets(app, self.targets.of_mut(app));
+                self.traffic.on_targets_spliced(app, &splice, &mut ctx!(self));
+            }
+            Notice::Severed(app, target) => self.traffic.severed(app, target, &mut ctx!(self)),
+            Notice::Leads(component, master, leads) => self.on_leadership_changed(component, master, leads),
+            Notice::HostChanged(node) => self.on_host_changed(node),
+            Notice::StaticPod(StaticPodNotice::Stops(master, pod)) => self.stop_process(master, pod, Signal::Term),
+            Notice::StaticPod(StaticPodNotice::Killed(master, pod)) => self.stop_process(master, pod, Signal::Kill),
+            Notice::StaticPod(StaticPodNotice::Starts(master, pod)) => self.start_static_pod(master, pod),
+            Notice::Joining(JoinNotice::Reconfigure(change, master)) => {
+                self.submit_member_change(change, Requester::Join(master));
+            }
+            Notice::Joining(JoinNotice::StartMember(master)) => self.start_process(master, MasterProcess::Etcd),
+        }
+    }
+
+    #[inline(never)]
+    fn on_kubelet_notice(&mut self, notice: KubeletNotice) {
+        match notice {
+            KubeletNotice::SandboxReady(pod) => self.traffic.sandbox(pod, true, &mut ctx!(self)),
+            KubeletNotice::ContainerStarted(pod) => self.on_container_started(pod),
+            KubeletNotice::Sigterm(pod) => self.on_sigterm(pod),
+            KubeletNotice::Sigkill(pod) => self.on_sigkill(pod),
+            KubeletNotice::SandboxRemoved(pod) => self.on_sandbox_removed(pod),
+            KubeletNotice::Pulse(node, beating) => self.set_node_heartbeat(node, beating),
+            KubeletNotice::Emptied(node) => self.cloud.stops(node, &mut ctx!(self)),
+            KubeletNotice::RestartsStaticPods(node) => {
+                let Some(master) = self.control_plane_replica_on(node) else { return };
+                for process in MasterProcess::ALL {
+                    self.static_pods.restart(master, process, &mut ctx!(self));
+                }
+            }
+            KubeletNotice::RuntimeWorks(node, until) => self.runtimes.set(node, until),
+            KubeletNotice::ProcessorsWork(until) => self.traffic.processors_work(until, &mut ctx!(self)),
+        }
+    }
+
+    /// The etcd member that an API server uses: the local one, or any healthy one if `--etcd-servers` lists all
+    /// members.
+    fn etcd_member_for(&self, master: MasterId) -> MasterId {
+        if !self.spec.control_plane.api_server.etcd_of_all || self.etcd.serves(master) {
+            return master;
+        }
+        self.masters.ids().find(|other| self.etcd.serves(*other)).unwrap_or(master)
+    }
+
+    /// Notifies the API servers that may use this etcd member that its health has changed.
+    #[inline(never)]
+    fn on_etcd_member_changed(&mut self, master: MasterId) {
+        if self.spec.control_plane.api_server.etcd_of_all {
+            return self.masters.ids().for_each(|server| self.notify_etcd_health(server));
+        }
+        self.notify_etcd_health(master);
+    }
+
+    /// Tells an API server whether its etcd member can serve requests.
+    pub(super) fn notify_etcd_health(&mut self, server: MasterId) {
+        let member = self.etcd_member_for(server);
+        let serves = self.etcd.serves(member);
+        self.api.etcd_serves(server, serves, &mut ctx!(self));
+        if !serves && self.etcd.is_running(member) {
+            self.api.etcd_has_no_leader(server, self.now);
+        }
+    }
+
+    fn on_api_notice(&mut self, notice: ApiNotice) {
+        match notice {
+            ApiNotice::Propose(master, request) => {
+                let member = self.etcd_member_for(master);
+                self.etcd.propose(member, request, &mut ctx!(self));
+            }
+            ApiNotice::ServerChanged(master) => {
+                self.on_api_server_changed(master);
+                self.changes.all();
+            }
+            ApiNotice::ClientServed(client, served) => self.on_api_access_changed(client, served),
+            ApiNotice::BalancerCuts(master) => self.reset_load_balanced_probes(master),
+        }
+    }
+
+    fn on_etcd_notice(&mut self, notice: EtcdNotice) {
+        match notice {
+            EtcdNotice::Stored(request, result) => self.on_etcd_result(request, result),
+            EtcdNotice::StoredLate(request) => self.on_etcd_result(request, Ok(())),
+            EtcdNotice::Serves(master, _) => {
+                self.changes.control_plane = true;
+                self.on_etcd_member_changed(master);
+            }
+            EtcdNotice::Stopped(master) => self.on_etcd_member_changed(master),
+        }
+    }
+
+    fn on_container_started(&mut self, pod: PodId) {
+        self.traffic.container_started(pod, &mut ctx!(self));
+        self.start_ingress_controller(pod);
+        self.set_proxy_pod_running(pod, true);
+        self.hang_if_api_removed(pod);
+    }
+
+    fn on_sigterm(&mut self, pod: PodId) {
+        self.stop_ingress_controller(pod);
+        self.traffic.sigterm(pod, &mut ctx!(self));
+    }
+
+    fn on_sigkill(&mut self, pod: PodId) {
+        self.stop_ingress_controller(pod);
+        self.traffic.sigkill(pod, &mut ctx!(self));
+        self.set_proxy_pod_running(pod, false);
+    }
+
+    fn on_sandbox_removed(&mut self, pod: PodId) {
+        self.stop_ingress_controller(pod);
+        self.traffic.sandbox(pod, false, &mut ctx!(self));
+    }
+
+    #[inline(never)]
+    fn on_container_exited(&mut self, pod: PodId) {
+        self.stop_ingress_controller(pod);
+        self.kubelets.container_exited(pod, &mut ctx!(self));
+        self.set_proxy_pod_running(pod, false);
+    }
+
+    #[inline(never)]
+    fn set_pod_serving(&mut self, pod: PodId, serving: Serving) {
+        self.serving.set(pod, serving);
+        self.kubelets.serving_changed(pod, &mut ctx!(self));
+        let app = self.store.pods().app(pod);
+        self.balancers.pod_changed(pod, app, &mut ctx!(self));
+    }
+
+    /// If `pod` is a kube-proxy pod, starts or stops kube-proxy on its node.
+    fn set_proxy_pod_running(&mut self, pod: PodId, runs: bool) {
+        let object = self.store.pods().now(pod);
+        if !self.spec.apps[object.app].is_kube_proxy {
+            return;
+        }
+        match (object.node, runs) {
+            (Some(node), true) => self.start_node_process(node, NodeProcess::Proxy),
+            (Some(node), false) => self.stop_node_process(node, NodeProcess::Proxy),
+            (None, _) => {}
+        }
+    }
+
+    /// Makes a starting pod hang if it needs an API version that its API server has removed: its caches never sync.
+    /// With mixed API server versions, the outcome depends on a randomly chosen server.
+    fn hang_if_api_removed(&mut self, pod: PodId) {
+        let (app, name) = (self.store.pods().app(pod), self.store.pods().name(pod));
+        let Some(minor) = self.spec.apps[app].uses_apis.iter().map(|api| api.minor).min() else { return };
+        let serving: Vec<bool> = self.api.live_versions().map(|version| !version.at_least(1, minor)).collect();
+        if serving.is_empty() {
+            return;
+        }
+        let mut draw = self.draws.at(Purpose::ServerPick as u16, name, u64::MAX);
+        if !serving[draw.below(serving.len() as u64) as usize] {
+            self.traffic.never_listens(pod);
+            self.out.facts.push(Fact::ApiMissed { pod });
+        }
+    }
+
+    fn set_node_heartbeat(&mut self, node: NodeId, beating: bool) {
+        let client = self.kubelet_clients[node];
+        let unserved = self.api.unserved_since(client).filter(|_| !beating);
+        let at = unserved.map_or(self.now, |since| since.min(self.now));
+        match (self.spec.asks_about_leases(), beating) {
+            (false, _) => self.pulses.set(node, beating, at),
+            (true, true) => self.kubelets.renews(node, self.now, &mut ctx!(self)),
+            (true, false) => self.kubelets.renews_no_more(node),
+        }
+        self.controllers.pulse(node, beating, &mut ctx!(self));
+    }
+
+    pub(super) fn on_host_changed(&mut self, node: NodeId) {
+        if let Some(master) = self.control_plane_replica_on(node) {
+            let linked = self.net.reaches(node) && self.net.host(node).peers;
+            self.etcd.linked(master, linked, &mut ctx!(self));
+        }
+        self.api.host_changed(node, &mut ctx!(self));
+        self.traffic.host_changed(node, &mut ctx!(self));
+        self.balancers.node_changed(node, &mut ctx!(self));
+        self.changes.all();
+    }
+
+    #[inline(never)]
+    fn on_api_access_changed(&mut self, client: ClientId, served: bool) {
+        self.watches.cursor_mut(client).connected = served;
+        match self.client_kinds[client] {
+            ClientKind::Kubelet(node) => self.kubelets.served(node, served, &mut ctx!(self)),
+            ClientKind::Proxy(_) | ClientKind::Router(..) => {}
+            ClientKind::Elected(Component::ControllerManager, master) => {
+                self.controllers.served(master, served, &mut ctx!(self));
+            }
+            ClientKind::Elected(Component::Scheduler, master) => {
+                self.schedulers.served(master, served, &mut ctx!(self));
+            }
+            ClientKind::Operator(_) => self.changes.all(),
+        }
+    }
+
+    #[inline(never)]
+    fn on_leadership_changed(&mut self, component: Component, master: MasterId, leads: bool) {
+        let client = self.masters[master].elected[component as usize];
+        self.api.leads(component, client, leads);
+        if leads {
+            // A new leader starts at the latest revision: a controller manager fills its caches now, and a scheduler
+            // kept them warm.
+            let revision = self.store.revision();
+            self.watches.cursor_mut(client).revision = revision;
+            if component == Component::Scheduler {
+                self.schedulers.listed(master, revision, &mut ctx!(self));
+            }
+        } else {
+            self.api.process_is(client, false, &mut ctx!(self));
+        }
+        if component == Component::ControllerManager {
+            let leader = leads.then(|| (self.static_pods.started(master, MasterProcess::ControllerManager), client));
+            self.balancers.controller_is(leader, &mut ctx!(self));
+        }
+    }
+}

@@ -1,0 +1,127 @@
+//! Routes a synthetic probe's requests to etcd, directly or through an API server, and routes the responses back.
+
+use crate::base::Span;
+use crate::world::cluster::{World, ctx};
+use crate::world::components::probe::{Flight, ProbeEvent, Probes};
+use crate::world::ids::{MasterId, RequestId};
+use crate::world::messages::effects::Outcome;
+use crate::world::messages::event::Event;
+use crate::world::spec::ProbeKind;
+use crate::world::store::ApiError;
+
+impl World {
+    pub(super) fn on_probe_event(&mut self, event: ProbeEvent) {
+        match event {
+            ProbeEvent::Sends(probe) => {
+                for request in self.probes.sends(probe, &mut ctx!(self)) {
+                    self.send_probe_request(request);
+                }
+            }
+            ProbeEvent::Arrives(request) => self.on_probe_request_arrived(request),
+            ProbeEvent::Fails { request, error } => self.finish_probe_request(request, Err(error), Span::ZERO),
+            ProbeEvent::TimesOut(probe) => {
+                for request in self.probes.overdue(probe, &mut ctx!(self)) {
+                    self.finish_probe_request(request, Err(ApiError::Timeout), Span::ZERO);
+                }
+            }
+        }
+    }
+
+    fn probe_kind(&self, flight: &Flight) -> ProbeKind {
+        self.spec.probes[flight.probe].kind
+    }
+
+    /// Sends a probe request. If the target does not respond, the request stays in flight until it times out.
+    fn send_probe_request(&mut self, request: RequestId) {
+        let Some(flight) = self.probes.flight(request) else { return };
+        let mut ctx = ctx!(self);
+        let there = Probes::wire(&flight, 0, &ctx);
+        let server = match (self.spec.probes[flight.probe].kind, flight.target) {
+            (ProbeKind::EtcdPut, target) => {
+                target.map(|member| (member, Span::ZERO)).ok_or((ApiError::Refused, Span::ZERO))
+            }
+            (ProbeKind::ApiWrite, target) => self.api.knock(target, flight.key, there * 2, &ctx),
+        };
+        match server {
+            Ok((server, waited)) => {
+                self.probes.goes_to(request, server, false);
+                ctx.after(waited + there, Event::Probe(ProbeEvent::Arrives(request)));
+            }
+            Err((ApiError::Timeout, _)) => {}
+            Err((error, wasted)) => ctx.after(wasted, Event::Probe(ProbeEvent::Fails { request, error })),
+        }
+    }
+
+    fn on_probe_request_arrived(&mut self, request: RequestId) {
+        let Some(flight) = self.probes.flight(request) else { return };
+        let Some(server) = flight.server.filter(|server| self.is_server_reachable(*server)) else { return };
+        match self.probe_kind(&flight) {
+            ProbeKind::EtcdPut => self.etcd.propose(server, request, &mut ctx!(self)),
+            ProbeKind::ApiWrite => {
+                if let Err(error) = self.api.takes_probe(server) {
+                    let back = Probes::wire(&flight, 1, &ctx!(self));
+                    return self.finish_probe_request(request, Err(error), back);
+                }
+                self.probes.goes_to(request, server, true);
+                // An API server that is partitioned from etcd holds the request until the client times out.
+                if !self.net.etcd_cut {
+                    self.etcd.propose(server, request, &mut ctx!(self));
+                }
+            }
+        }
+    }
+
+    /// Whether a control-plane node is reachable over the network.
+    fn is_server_reachable(&self, server: MasterId) -> bool {
+        self.net.reaches(self.masters[server].node)
+    }
+
+    /// Handles etcd's result for a probe request.
+    pub(super) fn on_probe_etcd_result(&mut self, request: RequestId, result: Outcome) {
+        let Some(flight) = self.probes.flight(request) else { return };
+        if !flight.server.is_some_and(|server| self.is_server_reachable(server)) {
+            return;
+        }
+        match (self.probe_kind(&flight), result) {
+            // The API server's etcd client waits for an available member (WaitForReady), as it does for any write.
+            (ProbeKind::ApiWrite, Err(ApiError::Refused)) => {}
+            (ProbeKind::ApiWrite | ProbeKind::EtcdPut, _) => {
+                let back = Probes::wire(&flight, 1, &ctx!(self));
+                self.finish_probe_request(request, result, back);
+            }
+        }
+    }
+
+    fn finish_probe_request(&mut self, request: RequestId, result: Outcome, back: Span) {
+        let Some(flight) = self.probes.ends(request, result, back, &mut ctx!(self)) else { return };
+        if let Some(server) = flight.server.filter(|_| flight.taken) {
+            self.api.lets_probe_go(server, &mut ctx!(self));
+        }
+    }
+
+    /// Handles an API server starting or exiting. Its open watches delay the local etcd member's shutdown, and its exit
+    /// resets in-flight probe requests.
+    pub(super) fn on_api_server_changed(&mut self, server: MasterId) {
+        let runs = self.api.is_running(server);
+        self.etcd.watched(server, runs, &mut ctx!(self));
+        if !runs && self.is_server_reachable(server) {
+            self.reset_probe_requests(server, |_| true);
+        }
+    }
+
+    /// Resets the probe requests that went through the load balancer to `server`, after the load balancer closed those
+    /// connections.
+    pub(super) fn reset_load_balanced_probes(&mut self, server: MasterId) {
+        self.reset_probe_requests(server, |flight| flight.target.is_none());
+    }
+
+    fn reset_probe_requests(&mut self, server: MasterId, concerns: impl Fn(&Flight) -> bool) {
+        let spec = &self.spec;
+        let at = |flight: &Flight| {
+            flight.server == Some(server) && spec.probes[flight.probe].kind == ProbeKind::ApiWrite && concerns(flight)
+        };
+        for request in self.probes.matching(at) {
+            self.finish_probe_request(request, Err(ApiError::Reset), Span::ZERO);
+        }
+    }
+}

@@ -1,0 +1,435 @@
+//! Client connections to API servers, made through the load balancer or locally, and pinned to one server until they
+//! break.
+
+use super::client::{CUT_OFF_THRESHOLD, ConnectionState, DIAL_TIMEOUT, DeferredReconnect, Route};
+use super::{Api, ApiEvent, skew};
+use crate::base::{Span, Time, Version};
+use crate::world::ids::{ClientId, MasterId};
+use crate::world::messages::effects::Ctx;
+use crate::world::messages::event::Event;
+use crate::world::messages::fact::Fact;
+use crate::world::purpose::Purpose;
+use crate::world::store::ApiError;
+use crate::world::tables::watch::ClientKind;
+
+impl Api {
+    /// Starts a client's process at `version` and connects it to an API server.
+    pub fn client_starts(&mut self, client: ClientId, version: Version, ctx: &mut Ctx<'_>) {
+        self.replay_deferred_reconnects(client, ctx);
+        self.awaits(client, ctx);
+        let who = &mut self.clients[client];
+        who.apply_version(version);
+        who.running = true;
+        who.failures = 0;
+        who.gave_up = false;
+        who.generation += 1;
+        who.link = ConnectionState::Broken;
+        who.unserved_since = ctx.now;
+        self.reconnect(client, ctx);
+        self.trace_client_access(client, ctx);
+    }
+
+    /// Sets up a client that is already running and connected at the start of a run.
+    pub fn client_began(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
+        self.clients[client].running = true;
+        if let Ok(master) = self.pick_server(client, ctx) {
+            self.clients[client].link = ConnectionState::To(master);
+            self.clients[client].served = true;
+        }
+        self.trace_client_access(client, ctx);
+    }
+
+    /// Emits a trace event if the client has gained or lost API service. Upgrade tools are skipped, because they
+    /// connect only on demand.
+    fn trace_client_access(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
+        let served = self.clients[client].served && matches!(self.clients[client].link, ConnectionState::To(_));
+        let who = &mut self.clients[client];
+        if who.told != served && !matches!(who.kind, ClientKind::Operator(_)) {
+            who.told = served;
+            ctx.note(Fact::ClientServed { client: who.kind, served });
+        }
+    }
+
+    /// Stops a client's process and closes its connection.
+    pub fn client_stops(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
+        self.replay_deferred_reconnects(client, ctx);
+        self.awaits(client, ctx);
+        let who = &mut self.clients[client];
+        who.running = false;
+        who.served = false;
+        who.generation += 1;
+        if let ConnectionState::To(master) = std::mem::replace(&mut who.link, ConnectionState::Broken) {
+            self.exit_if_drained(master, ctx);
+        }
+    }
+
+    /// Returns the API server that a new connection from this client reaches, or the connection error. The time that a
+    /// load balancer spends on an unresponsive target before trying another is ignored, as it is too short to affect
+    /// any component.
+    fn pick_server(&mut self, client: ClientId, ctx: &Ctx<'_>) -> Result<MasterId, ApiError> {
+        let who = &mut self.clients[client];
+        who.dials += 1;
+        let master = match who.route {
+            Route::Local(master) => master,
+            Route::Balanced if ctx.net.api_cut || !is_host_connected(who.kind, ctx) => return Err(ApiError::Timeout),
+            Route::Balanced => {
+                let key = (who.name, u64::from(who.dials));
+                return self.route_connection(key, ctx).map(|(master, _)| master).map_err(|(error, _)| error);
+            }
+        };
+        if self.servers[master].accepts_connections() { Ok(master) } else { Err(ApiError::Refused) }
+    }
+
+    /// Connects the client to an API server. On failure, returns the error and how long the attempt took.
+    pub(super) fn dial(&mut self, client: ClientId, ctx: &mut Ctx<'_>) -> Result<MasterId, (ApiError, Span)> {
+        self.replay_deferred_reconnects(client, ctx);
+        match self.pick_server(client, ctx) {
+            Ok(master) => {
+                self.on_connected(client, master, ctx);
+                Ok(master)
+            }
+            Err(ApiError::Timeout) => Err((ApiError::Timeout, DIAL_TIMEOUT)),
+            Err(error) => {
+                let retries = match self.clients[client].route {
+                    Route::Local(_) => Span::ZERO,
+                    Route::Balanced => ctx.spec.control_plane.load_balancer.connect_retry,
+                };
+                Err((error, retries + self.sample_network_delay(client, ctx) * 2))
+            }
+        }
+    }
+
+    fn on_connected(&mut self, client: ClientId, master: MasterId, ctx: &mut Ctx<'_>) {
+        let who = &mut self.clients[client];
+        who.link = ConnectionState::To(master);
+        who.ended = false;
+        who.failures = 0;
+        who.generation += 1;
+        let (client_version, server) = (who.version, self.servers[master].version);
+        // A terminating API server without etcd accepts connections but serves nothing, so it cannot violate version
+        // skew.
+        if self.servers[master].etcd && !skew::allows_client(who.kind, client_version, server) {
+            ctx.note(Fact::SkewBroken { master, server, client: client_version });
+        }
+        self.update_client_access(client, ctx);
+        self.resume_watch(client, ctx);
+    }
+
+    /// Tries to reconnect a disconnected client, and arranges another attempt if that fails.
+    pub(super) fn reconnect(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
+        let who = &self.clients[client];
+        if !who.running || who.link != ConnectionState::Broken {
+            return;
+        }
+        if let Err((_, wasted)) = self.dial(client, ctx) {
+            let who = &mut self.clients[client];
+            who.failures += 1;
+            let long = ctx.now.since(who.unserved_since) >= CUT_OFF_THRESHOLD;
+            if long {
+                self.set_client_access(client, false, ctx);
+            }
+            let who = &self.clients[client];
+            match who.route {
+                Route::Local(master) if !who.served && !self.servers[master].accepts_connections() => {
+                    let (next, generation) =
+                        (ctx.now + self.sample_reconnect_delay(client, wasted, ctx), who.generation);
+                    self.clients[client].parked = Some(DeferredReconnect { next, generation });
+                }
+                Route::Local(_) | Route::Balanced => self.schedule_reconnect(client, wasted, ctx),
+            }
+        }
+    }
+
+    fn schedule_reconnect(&mut self, client: ClientId, wasted: Span, ctx: &mut Ctx<'_>) {
+        let (wait, generation) = (self.sample_reconnect_delay(client, wasted, ctx), self.clients[client].generation);
+        ctx.after(wait, Event::Api(ApiEvent::Redials { client, generation }));
+    }
+
+    fn sample_reconnect_delay(&self, client: ClientId, wasted: Span, ctx: &Ctx<'_>) -> Span {
+        let who = &self.clients[client];
+        let mut draw = ctx.draw(Purpose::Backoff, who.name, u64::from(who.dials));
+        let retry = ctx.spec.control_plane.controllers.retry_period;
+        who.reconnect_delay(wasted, retry, |base| draw.span_below(base))
+    }
+
+    /// Accounts for the connection attempts that a parked client (see `DeferredReconnect`) would have made up to now.
+    #[inline]
+    pub(super) fn replay_deferred_reconnects(&mut self, client: ClientId, ctx: &Ctx<'_>) {
+        if let Some(parked) = self.clients[client].parked.filter(|parked| parked.next < ctx.now) {
+            let is_current = parked.generation == self.clients[client].generation;
+            self.clients[client].parked = is_current
+                .then(|| DeferredReconnect { next: self.replay_failed_dials(client, parked.next, ctx), ..parked });
+        }
+    }
+
+    /// Counts the client's failed connection attempts from `next` until now, and returns the time of the following
+    /// attempt.
+    fn replay_failed_dials(&mut self, client: ClientId, mut next: Time, ctx: &Ctx<'_>) -> Time {
+        let wasted = self.sample_network_delay(client, ctx) * 2;
+        while next < ctx.now {
+            let who = &mut self.clients[client];
+            (who.dials, who.failures) = (who.dials + 1, who.failures + 1);
+            next += self.sample_reconnect_delay(client, wasted, ctx);
+        }
+        next
+    }
+
+    /// Schedules the next connection attempt of each parked local client, now that its API server is listening.
+    pub(super) fn resume_deferred_reconnects(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
+        for client in self.clients.ids() {
+            if self.clients[client].route != Route::Local(master) {
+                continue;
+            }
+            self.replay_deferred_reconnects(client, ctx);
+            let who = &mut self.clients[client];
+            let (parked, generation) = (who.parked.take(), who.generation);
+            if let Some(parked) = parked.filter(|parked| parked.generation == generation && who.running) {
+                ctx.at(parked.next, Event::Api(ApiEvent::Redials { client, generation }));
+            }
+        }
+    }
+
+    /// Moves a load-balanced client off an API server that accepts no more requests. The client connects to another
+    /// server or keeps retrying. Its requests in flight are still answered.
+    pub(super) fn move_to_another_server(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
+        match self.pick_server(client, ctx) {
+            Ok(other) => self.on_connected(client, other, ctx),
+            Err(_) => self.mark_disconnected(client, false, ctx),
+        }
+    }
+
+    /// Moves every connected, load-balanced client to one API server, as a series of reconnections can.
+    pub(crate) fn pin_clients_to(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
+        for client in self.clients.ids() {
+            let who = &self.clients[client];
+            if who.route == Route::Balanced
+                && matches!(who.link, ConnectionState::To(_))
+                && self.servers[master].accepts_connections()
+            {
+                self.on_connected(client, master, ctx);
+            }
+        }
+    }
+
+    /// Closes the client's connection. The client notices and re-establishes its watch immediately, and backs off only
+    /// if that fails. Source: client-go `tools/cache/reflector.go`, the watch loop.
+    pub(super) fn close_connection(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
+        if self.clients[client].link != ConnectionState::Broken {
+            self.mark_disconnected(client, true, ctx);
+        }
+    }
+
+    /// Marks the client as disconnected and schedules a reconnect if it has watches. If `cuts` is set, its requests in
+    /// flight fail.
+    fn mark_disconnected(&mut self, client: ClientId, cuts: bool, ctx: &mut Ctx<'_>) {
+        self.awaits(client, ctx);
+        let who = &mut self.clients[client];
+        if matches!(who.link, ConnectionState::To(_)) && who.served {
+            who.unserved_since = ctx.now;
+        }
+        who.link = ConnectionState::Broken;
+        who.generation += 1;
+        if !who.running {
+            return;
+        }
+        self.trace_client_access(client, ctx);
+        if cuts {
+            for request in self.requests.ids_matching(|pending| pending.client == client && pending.taken) {
+                self.fail_request(request, ApiError::Reset, ctx);
+            }
+        }
+        let who = &self.clients[client];
+        if matches!(who.kind, ClientKind::Elected(..)) {
+            self.set_client_access(client, false, ctx);
+        }
+        if self.clients[client].keeps_watch_open() {
+            let (soon, generation) = (self.sample_network_delay(client, ctx), self.clients[client].generation);
+            ctx.after(soon, Event::Api(ApiEvent::Redials { client, generation }));
+        }
+    }
+
+    /// Ends all connections to an API server. If `closed` is set the clients see the close; otherwise their connections
+    /// hang.
+    pub(super) fn cut_connections_to(&mut self, master: MasterId, closed: bool, ctx: &mut Ctx<'_>) {
+        for client in self.clients.ids() {
+            match self.clients[client].link {
+                ConnectionState::To(server) | ConnectionState::Hung(server) if server == master && closed => {
+                    self.close_connection(client, ctx)
+                }
+                ConnectionState::To(server) if server == master => self.hang_connection(client, ctx),
+                ConnectionState::To(_) | ConnectionState::Hung(_) | ConnectionState::Broken => {}
+            }
+        }
+    }
+
+    /// Makes the client's connection hang. The client detects this through HTTP/2 pings, failed heartbeats or the TCP
+    /// timeout.
+    pub(super) fn hang_connection(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
+        let ConnectionState::To(master) = self.clients[client].link else { return };
+        self.awaits(client, ctx);
+        let who = &mut self.clients[client];
+        who.link = ConnectionState::Hung(master);
+        who.generation += 1;
+        if who.served {
+            who.unserved_since = ctx.now;
+        }
+        let (generation, silent) = (who.generation, ctx.now + who.dead_connection_timeout());
+        let at = self.clients[client].heartbeat_disconnect_at(ctx).map_or(silent, |at| at.min(silent));
+        ctx.at(at, Event::Api(ApiEvent::FindsSilence { client, generation }));
+        self.set_client_access(client, false, ctx);
+        self.trace_client_access(client, ctx);
+    }
+
+    /// Recovers a hung connection if the network path is restored before the client has given up on it.
+    fn recover_hung_connection(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
+        if let ConnectionState::Hung(master) = self.clients[client].link {
+            let node = self.servers[master].node;
+            let whole = !ctx.net.api_cut && ctx.net.reaches(node) && is_host_connected(self.clients[client].kind, ctx);
+            if !whole {
+                return;
+            }
+            match self.servers[master].accepts_connections() {
+                true => self.on_connected(client, master, ctx),
+                false => self.close_connection(client, ctx),
+            }
+        }
+    }
+
+    /// Recomputes whether the client's writes succeed, and notifies its component of any change.
+    pub(super) fn update_client_access(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
+        let who = &self.clients[client];
+        let served = match who.link {
+            ConnectionState::To(master) => {
+                let server = &self.servers[master];
+                who.running && server.accepts_connections() && server.etcd && !ctx.net.etcd_cut && !self.etcd_full
+            }
+            ConnectionState::Hung(_) | ConnectionState::Broken => false,
+        };
+        let who = &mut self.clients[client];
+        if matches!(who.link, ConnectionState::To(_)) && who.running {
+            // Cancel any `FindsSilence` event scheduled for an earlier outage.
+            who.generation += 1;
+            who.gave_up &= !served;
+            let generation = who.generation;
+            if !served && let Some(at) = who.heartbeat_disconnect_at(ctx) {
+                ctx.at(at, Event::Api(ApiEvent::FindsSilence { client, generation }));
+            }
+        }
+        self.set_client_access(client, served, ctx);
+        self.trace_client_access(client, ctx);
+    }
+
+    /// Closes a connection that the client has found to be unresponsive.
+    pub(super) fn close_dead_connection(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
+        self.clients[client].gave_up = true;
+        self.close_connection(client, ctx);
+    }
+
+    /// Notifies all clients of this API server whether their writes succeed.
+    pub(super) fn notify_clients_of(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
+        for client in self.clients.ids() {
+            if self.clients[client].link == ConnectionState::To(master) {
+                self.update_client_access(client, ctx);
+            }
+        }
+    }
+
+    /// Notifies only the leader-elected clients of this API server whether their writes succeed. They notice an outage
+    /// early because they renew their Lease every two seconds.
+    pub(super) fn notify_elected_clients_of(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
+        for client in self.clients.ids() {
+            let who = &self.clients[client];
+            if who.link == ConnectionState::To(master) && matches!(who.kind, ClientKind::Elected(..)) {
+                self.update_client_access(client, ctx);
+            }
+        }
+    }
+
+    /// Updates connections and health checks after the network path to the API servers was cut or restored
+    /// (`ctx.net.api_cut`).
+    pub fn path_changed(&mut self, ctx: &mut Ctx<'_>) {
+        for client in self.clients.ids() {
+            if self.clients[client].route != Route::Balanced {
+                continue;
+            }
+            match ctx.net.api_cut {
+                true => self.hang_connection(client, ctx),
+                false => self.recover_hung_connection(client, ctx),
+            }
+        }
+        for master in self.servers.ids() {
+            self.check_health(master, ctx);
+        }
+    }
+
+    /// Updates the connections from and to a host after its power or network link has changed.
+    pub fn host_changed(&mut self, node: crate::world::ids::NodeId, ctx: &mut Ctx<'_>) {
+        let reaches = ctx.net.reaches(node);
+        // If the host runs an API server, clients on any host can be affected.
+        let concerned: Vec<ClientId> = match self.servers.iter().any(|server| server.node == node) {
+            true => self.clients.ids().collect(),
+            false => self.followers.clients_on(node).collect(),
+        };
+        for client in concerned {
+            let on_host = match self.clients[client].kind {
+                ClientKind::Kubelet(at) | ClientKind::Proxy(at) | ClientKind::Router(_, at) => at == node,
+                ClientKind::Elected(..) | ClientKind::Operator(_) => false,
+            };
+            let to_host = match self.clients[client].link {
+                ConnectionState::To(master) | ConnectionState::Hung(master) => {
+                    self.servers[master].node == node && self.clients[client].route == Route::Balanced
+                }
+                ConnectionState::Broken => false,
+            };
+            if (on_host && self.clients[client].route == Route::Balanced) || to_host {
+                match reaches {
+                    true => self.recover_hung_connection(client, ctx),
+                    false => self.hang_connection(client, ctx),
+                }
+            }
+        }
+        for master in self.servers.ids() {
+            if self.servers[master].node == node {
+                self.check_health(master, ctx);
+            }
+        }
+    }
+
+    /// Whether retrying a failed request could succeed without any other change in the cluster, because reconnecting
+    /// could reach a healthy API server.
+    pub fn may_answer(&self, client: ClientId, ctx: &Ctx<'_>) -> bool {
+        let takes = |master: MasterId| {
+            let server = &self.servers[master];
+            self.rotation.backends[master].used
+                && server.accepts_connections()
+                && server.etcd
+                && ctx.net.reaches(server.node)
+        };
+        let goes_on = self.clients[client].running && !ctx.net.etcd_cut && !ctx.net.api_cut;
+        goes_on && self.servers.ids().any(takes)
+    }
+
+    /// Checks whether a request from an upgrade tool would be answered now, connecting first if necessary.
+    ///
+    /// # Errors
+    /// Returns the error with which the request would fail.
+    pub fn probe(&mut self, client: ClientId, ctx: &mut Ctx<'_>) -> Result<(), ApiError> {
+        let master = match self.clients[client].link {
+            ConnectionState::To(master) => master,
+            ConnectionState::Hung(_) => return Err(ApiError::Timeout),
+            ConnectionState::Broken => self.dial(client, ctx).map_err(|(error, _)| error)?,
+        };
+        match self.servers[master].etcd && !ctx.net.etcd_cut {
+            true => Ok(()),
+            false => Err(ApiError::Unavailable),
+        }
+    }
+}
+
+/// Whether the client's host is connected to the network.
+fn is_host_connected(kind: ClientKind, ctx: &Ctx<'_>) -> bool {
+    match kind {
+        ClientKind::Kubelet(node) | ClientKind::Proxy(node) | ClientKind::Router(_, node) => ctx.net.reaches(node),
+        ClientKind::Elected(..) | ClientKind::Operator(_) => true,
+    }
+}

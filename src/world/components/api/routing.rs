@@ -1,0 +1,105 @@
+//! Routing of a new connection through the API load balancer.
+//!
+//! Some load balancers try another target if one refuses the connection or does not respond. They never retry requests
+//! sent on an established connection.
+
+use super::Api;
+use super::client::DIAL_TIMEOUT;
+use crate::base::{Name, Span};
+use crate::world::ids::MasterId;
+use crate::world::messages::effects::Ctx;
+use crate::world::purpose::Purpose;
+use crate::world::store::ApiError;
+
+impl Api {
+    /// Returns the API server that a new connection reaches, and the time that the load balancer spent on unresponsive
+    /// targets first. `name` and `ordinal` select the random samples.
+    ///
+    /// # Errors
+    /// Returns the error of the last attempt and the time until the failure.
+    pub(super) fn route_connection(
+        &mut self,
+        (name, ordinal): (Name, u64),
+        ctx: &Ctx<'_>,
+    ) -> Result<(MasterId, Span), (ApiError, Span)> {
+        let balancer = &ctx.spec.control_plane.load_balancer;
+        let (mut tried, mut waited) = (Vec::new(), Span::ZERO);
+        // A load balancer with no targets refuses the connection immediately.
+        let mut failure = (ApiError::Refused, Span::ZERO);
+        while tried.len() as u64 <= u64::from(balancer.next_tries) && waited < DIAL_TIMEOUT {
+            let name = if tried.is_empty() { name } else { name.part(tried.len() as u64) };
+            let draw = || ctx.draw(Purpose::ServerPick, name, ordinal);
+            let Some(master) = self.rotation.pick_target(balancer, &tried, draw) else { break };
+            if self.accepts_connections(master, ctx) {
+                return Ok((master, waited));
+            }
+            tried.push(master);
+            failure = match ctx.net.reaches(self.servers[master].node) {
+                true => (ApiError::Refused, waited + balancer.connect_retry),
+                false => {
+                    waited += balancer.connect_timeout;
+                    (ApiError::Timeout, DIAL_TIMEOUT)
+                }
+            };
+        }
+        Err(failure)
+    }
+
+    /// Returns the API servers at which new connections can end up: all those in rotation, or only those that accept
+    /// connections if the load balancer's retries always find one.
+    pub(super) fn possible_targets(&self, ctx: &Ctx<'_>) -> Vec<MasterId> {
+        let balancer = &ctx.spec.control_plane.load_balancer;
+        let mut all = self.rotation.candidates(balancer);
+        let open = all.iter().filter(|master| self.accepts_connections(**master, ctx)).count();
+        if open > 0 && all.len() - open <= balancer.next_tries as usize {
+            all.retain(|master| self.accepts_connections(*master, ctx));
+        }
+        all
+    }
+
+    /// Whether the API server is reachable and accepts connections.
+    pub(super) fn accepts_connections(&self, master: MasterId, ctx: &Ctx<'_>) -> bool {
+        let server = &self.servers[master];
+        ctx.net.reaches(server.node) && server.accepts_connections()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::world::cluster::World;
+    use crate::world::testkit::small_spec;
+    use std::sync::Arc;
+
+    /// Returns the outcomes of 40 new connections while one of three control-plane nodes is powered off but still in
+    /// rotation.
+    fn dial_with_one_node_off(
+        next_tries: u32,
+        connect_timeout: Span,
+    ) -> Vec<Result<(MasterId, Span), (ApiError, Span)>> {
+        let mut spec = small_spec();
+        let balancer = &mut spec.control_plane.load_balancer;
+        (balancer.next_tries, balancer.connect_timeout) = (next_tries, connect_timeout);
+        let mut world = World::begin(Arc::new(spec), 1).expect("it fits");
+        let silent = world.machine_of(MasterId(1));
+        world.net.host_mut(silent).powered = false;
+        let mut api = world.api.clone();
+        (0..40).map(|ordinal| api.route_connection((Name::new("client"), ordinal), &world.ctx())).collect()
+    }
+
+    // Source: AWS Classic Load Balancers user guide, BackendConnectionErrors.
+    #[test]
+    fn a_retrying_load_balancer_reaches_a_live_server_after_a_connect_timeout() {
+        let found = dial_with_one_node_off(1, Span::secs(4));
+        assert!(found.iter().all(|found| matches!(found, Ok((MasterId(0 | 2), _)))), "{found:?}");
+        let prompt = found.iter().filter(|found| matches!(found, Ok((_, Span::ZERO)))).count();
+        assert!((1..40).contains(&prompt), "some met the silent one first: {found:?}");
+    }
+
+    #[test]
+    fn without_load_balancer_retries_connections_to_a_dead_server_time_out() {
+        let found = dial_with_one_node_off(0, Span::secs(4));
+        let lost = found.iter().filter(|found| **found == Err((ApiError::Timeout, DIAL_TIMEOUT))).count();
+        assert!((4..25).contains(&lost), "about a third of 40: {lost}");
+    }
+}

@@ -1,0 +1,208 @@
+//! Graceful shutdown of an API server: it removes itself from the `kubernetes` Service, closes its listener, and keeps
+//! running while watches are open.
+//!
+//! Without etcd it cannot remove itself from the Service. It tries for 20 s and holds its port meanwhile, so a
+//! replacement process fails to bind and exits. Source: kubernetes
+//! `pkg/controlplane/controller/kubernetesservice/controller.go`, Stop.
+//!
+//! Clients behind a load balancer receive GOAWAY and open a new connection for their next request, while open watches
+//! stay on the old one. Local clients have no other API server: a leader exits once it misses its Lease renewal
+//! deadline, and a standby scheduler keeps watching. The kubelet kills the static pod when its grace period ends.
+//! Source: apiserver `pkg/server/secure_serving.go` (RunServer), `pkg/server/genericapiserver.go` (RunWithContext),
+//! kubernetes PR 103296 and issue 131052.
+
+use super::client::{ApiClient, ConnectionState, Route};
+use super::server::{ApiServerState, ServerStage};
+use super::{Api, ApiEvent, ApiNotice};
+use crate::base::Span;
+use crate::world::behaviour::Behaviour;
+use crate::world::ids::{ClientId, MasterId};
+use crate::world::messages::effects::{Ctx, Notice};
+use crate::world::messages::event::Event;
+use crate::world::purpose::Purpose;
+use crate::world::spec::OnDown;
+use crate::world::store::Component;
+use crate::world::tables::watch::ClientKind;
+
+/// Minimum time from closing the listener to process exit.
+/// Source: rollproof, measured on 1.36.2 API servers with no open watches.
+const MIN_EXIT_DELAY: Span = Span::millis(1300);
+/// Interval at which a terminating API server checks whether its last connection has closed.
+/// Source: Go `net/http/server.go`, shutdownPollIntervalMax.
+const CONNECTION_POLL_INTERVAL: Span = Span::millis(500);
+/// Maximum time for an API server with a working etcd to remove itself from the `kubernetes` Service.
+/// Source: rollproof, measured on 1.36.2 API servers, which all refused connections after this time.
+const MAX_DEREGISTER_TIME: Span = Span::millis(100);
+/// How long an API server without etcd tries to remove itself from the `kubernetes` Service. Source:
+/// `kubernetesservice/controller.go`, twice the EndpointInterval of `pkg/controlplane/instance.go`.
+const DEREGISTER_TIMEOUT: Span = Span::secs(20);
+/// Maximum time that a terminating API server waits for open watches.
+/// Source: `secure_serving.go` RunServer, the shutdown timeout.
+const WATCH_DRAIN_TIMEOUT: Span = Span::secs(60);
+
+impl Api {
+    /// After SIGTERM, schedules the closing of the listener for when the shutdown delay has passed and the API server
+    /// has left the `kubernetes` Service.
+    pub(super) fn schedule_listener_close(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
+        let flags = &ctx.spec.control_plane.api_server;
+        let server = &mut self.servers[master];
+        server.leaving.delayed_until = ctx.now + flags.shutdown_delay.min(flags.grace);
+        server.leaving.listed_until = match (Behaviour::of(server.version).deregisters_first, server.etcd) {
+            (false, _) => ctx.now,
+            (true, true) => ctx.now + server.sample_deregister_time(ctx),
+            (true, false) => ctx.now + DEREGISTER_TIMEOUT,
+        };
+        let (ends, generation) = (server.leaving.listener_closes_at(), server.generation);
+        ctx.at(ends, Event::Api(ApiEvent::StopsListening { master, generation }));
+    }
+
+    /// Recomputes when a terminating API server leaves the `kubernetes` Service, after its etcd became available or
+    /// unavailable.
+    pub(super) fn reschedule_deregistration(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
+        let server = &mut self.servers[master];
+        if server.stage != ServerStage::Leaving || server.leaving.listed_until <= ctx.now {
+            return;
+        }
+        server.leaving.listed_until = match server.etcd {
+            true => server.leaving.listed_until.min(ctx.now + server.sample_deregister_time(ctx)),
+            false => ctx.now + DEREGISTER_TIMEOUT,
+        };
+        let (ends, generation) = (server.leaving.listener_closes_at(), server.generation);
+        ctx.at(ends, Event::Api(ApiEvent::StopsListening { master, generation }));
+    }
+
+    /// Closes a terminating API server's listener, unless the time for that has been postponed.
+    pub(super) fn close_listener(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
+        let server = &mut self.servers[master];
+        if server.stage != ServerStage::Leaving || ctx.now < server.leaving.listener_closes_at() {
+            return;
+        }
+        server.stage = ServerStage::Closing;
+        self.check_health(master, ctx);
+        ctx.notify(Notice::Api(ApiNotice::ServerChanged(master)));
+        self.disconnect_clients(master, ctx);
+        self.exit_if_drained(master, ctx);
+    }
+
+    /// Handles the clients of an API server that has closed its listener: load-balanced clients reconnect elsewhere,
+    /// and local clients lose service.
+    pub(super) fn disconnect_clients(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
+        if !Behaviour::of(self.servers[master].version).watches_hold_server {
+            return;
+        }
+        let (generation, mut watched) = (self.servers[master].generation, false);
+        for client in self.clients.ids() {
+            if self.clients[client].link != ConnectionState::To(master) {
+                continue;
+            }
+            match self.clients[client].route {
+                Route::Balanced => {
+                    watched |= self.clients[client].keeps_watch_open();
+                    self.move_to_another_server(client, ctx);
+                }
+                Route::Local(_) => {
+                    if self.clients[client].served {
+                        self.clients[client].unserved_since = ctx.now;
+                    }
+                    self.update_client_access(client, ctx);
+                }
+            }
+        }
+        self.servers[master].watched = watched;
+        ctx.after(WATCH_DRAIN_TIMEOUT, Event::Api(ApiEvent::Killed { master, generation }));
+    }
+
+    /// Moves the load-balanced clients off a deregistered replica of a managed control plane before its etcd member is
+    /// removed. The model runs etcd on the same instance, but a provider retires an API server without cutting it off
+    /// from etcd first. This is an estimate: providers do not document the procedure.
+    pub(crate) fn retire_managed_replica(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
+        if !ctx.spec.control_plane.managed || self.rotation.backends[master].registered {
+            return;
+        }
+        for client in self.clients.ids() {
+            if self.clients[client].link == ConnectionState::To(master) && self.clients[client].route == Route::Balanced
+            {
+                self.move_to_another_server(client, ctx);
+            }
+        }
+    }
+
+    /// Records that a leader-elected component's process has started or exited (`runs`). An exit ends its requests and
+    /// watches.
+    pub fn process_is(&mut self, client: ClientId, runs: bool, ctx: &mut Ctx<'_>) {
+        self.clients[client].ended = !runs;
+        if !runs {
+            self.abandon_requests_of(client, ctx);
+        }
+        if let ConnectionState::To(master) = self.clients[client].link {
+            self.exit_if_drained(master, ctx);
+        }
+    }
+
+    /// Abandons the requests in flight of a client that has exited. etcd may still commit those already proposed.
+    fn abandon_requests_of(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
+        for id in self.requests.ids_matching(|pending| pending.client == client && pending.taken) {
+            let Some(pending) = self.requests.get_mut(id) else { continue };
+            let (server, proposed) = (pending.server, pending.proposed);
+            pending.taken = false;
+            if !proposed {
+                self.requests.remove(id);
+            }
+            self.release_request_slot(server, ctx);
+        }
+    }
+
+    /// Closes the existing connections to an API server that was taken out of rotation, if the load balancer is
+    /// configured to do so (`OnDown::Cut`).
+    pub(super) fn cut_connections_if_configured(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
+        if ctx.spec.control_plane.load_balancer.on_down == OnDown::Cut {
+            self.servers[master].watched = false;
+            self.exit_if_drained(master, ctx);
+            self.cut_connections_to(master, true, ctx);
+            ctx.notify(Notice::Api(ApiNotice::BalancerCuts(master)));
+        }
+    }
+
+    /// Lets a terminating API server exit once it has no requests in flight and, in versions that wait for watches, no
+    /// open watches.
+    pub(super) fn exit_if_drained(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
+        let server = &self.servers[master];
+        if server.stage != ServerStage::Closing || server.in_flight > 0 {
+            return;
+        }
+        if !Behaviour::of(server.version).watches_hold_server {
+            return self.exit_process(master, ctx);
+        }
+        let holds = |client: ClientId| self.clients[client].is_local_client_of(master) && self.has_open_watches(client);
+        if !server.watched && !self.clients.ids().any(holds) {
+            let (generation, closed) = (server.generation, server.leaving.listener_closes_at());
+            let at = ctx.now.next_tick(closed, CONNECTION_POLL_INTERVAL).max(closed + MIN_EXIT_DELAY);
+            ctx.at(at, Event::Api(ApiEvent::Killed { master, generation }));
+        }
+    }
+
+    /// Whether the client has watches open. A standby controller manager has none: it only polls its Lease, and starts
+    /// its informers when it becomes leader.
+    fn has_open_watches(&self, client: ClientId) -> bool {
+        match self.clients[client].kind {
+            ClientKind::Elected(Component::ControllerManager, _) => self.followers.is_leader(client),
+            ClientKind::Elected(Component::Scheduler, _) => true,
+            ClientKind::Kubelet(_) | ClientKind::Proxy(_) | ClientKind::Router(..) => true,
+            ClientKind::Operator(_) => false,
+        }
+    }
+}
+
+impl ApiServerState {
+    /// Samples how long the API server takes to remove its address from the `kubernetes` Service.
+    fn sample_deregister_time(&self, ctx: &Ctx<'_>) -> Span {
+        ctx.draw(Purpose::Deregistration, self.name, u64::from(self.starts)).span_below(MAX_DEREGISTER_TIME)
+    }
+}
+
+impl ApiClient {
+    /// Whether this client is running on control-plane node `master` and is connected to the local API server.
+    fn is_local_client_of(&self, master: MasterId) -> bool {
+        self.running && !self.ended && self.route == Route::Local(master) && self.link == ConnectionState::To(master)
+    }
+}

@@ -1,0 +1,64 @@
+//! API access for synthetic probes, which open a new connection for each request.
+
+use super::Api;
+use super::client::DIAL_TIMEOUT;
+use super::server::ConcurrencyDecision;
+use crate::base::{Name, Span};
+use crate::world::ids::MasterId;
+use crate::world::messages::effects::Ctx;
+use crate::world::store::ApiError;
+
+impl Api {
+    /// Opens a connection from outside the cluster to `target`, or through the load balancer if `target` is `None`.
+    /// `key` selects the random samples. Returns the API server reached and the time that the load balancer spent on
+    /// other targets first.
+    ///
+    /// # Errors
+    /// Returns the connection error and how long the attempt took. A refusal takes one `round_trip` plus the load
+    /// balancer's retries.
+    pub fn knock(
+        &mut self,
+        target: Option<MasterId>,
+        key: (Name, u64),
+        round_trip: Span,
+        ctx: &Ctx<'_>,
+    ) -> Result<(MasterId, Span), (ApiError, Span)> {
+        if ctx.net.api_cut {
+            return Err((ApiError::Timeout, DIAL_TIMEOUT));
+        }
+        let reached = match target {
+            None => self.route_connection(key, ctx),
+            Some(master) if self.accepts_connections(master, ctx) => Ok((master, Span::ZERO)),
+            Some(master) if ctx.net.reaches(self.servers[master].node) => Err((ApiError::Refused, Span::ZERO)),
+            Some(_) => Err((ApiError::Timeout, DIAL_TIMEOUT)),
+        };
+        reached.map_err(|(error, after)| match error {
+            ApiError::Timeout => (error, after),
+            _ => (error, after + round_trip),
+        })
+    }
+
+    /// Accepts a synthetic probe's write at an API server and counts it among the requests in flight.
+    ///
+    /// # Errors
+    /// Fails if the API server has exited or is overloaded, or if etcd is out of space.
+    pub fn takes_probe(&mut self, master: MasterId) -> Result<(), ApiError> {
+        let server = &mut self.servers[master];
+        if !server.is_running() {
+            return Err(ApiError::Reset);
+        }
+        if server.check_concurrency(false) == ConcurrencyDecision::Refused {
+            return Err(ApiError::TooManyRequests);
+        }
+        if self.etcd_full {
+            return Err(ApiError::Unavailable);
+        }
+        server.in_flight += 1;
+        Ok(())
+    }
+
+    /// Releases the API server's slot for a synthetic probe's write that has completed or was abandoned.
+    pub fn lets_probe_go(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
+        self.release_request_slot(master, ctx);
+    }
+}

@@ -1,0 +1,96 @@
+//! Failover of a virtual IP address for the API, held by one control-plane node at a time.
+//!
+//! A node that shuts down cleanly hands the address over. A node that becomes unreachable keeps it until its lease
+//! expires. A node whose API server is down keeps it, and refuses connections, until its own health checks fail.
+
+use super::Api;
+use crate::base::{Id, Name, Time};
+use crate::world::ids::MasterId;
+use crate::world::messages::effects::Ctx;
+use crate::world::purpose::Purpose;
+use crate::world::spec::Balance;
+
+impl Api {
+    /// At the start of a run, assigns the virtual IP address to a random control-plane node.
+    pub(super) fn assign_virtual_ip(&mut self, ctx: &Ctx<'_>) {
+        if let Balance::Held { .. } = ctx.spec.control_plane.load_balancer.balance {
+            let mut draw = ctx.draw(Purpose::ServerPick, Name::new("api-address"), 0);
+            self.rotation.turn = Some(MasterId::from_index(draw.below(self.servers.len() as u64) as usize));
+        }
+    }
+
+    /// Makes a control-plane node that is shutting down cleanly give up the API's virtual IP address.
+    pub fn resigns(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
+        if let Balance::Held { .. } = ctx.spec.control_plane.load_balancer.balance {
+            self.rotation.backends[master].resigned = true;
+            self.check_health(master, ctx);
+        }
+    }
+
+    /// Returns when a change in a target's health check result, occurring now, begins to affect new connections.
+    pub(super) fn health_change_effective_at(&self, master: MasterId, reachable: bool, ctx: &Ctx<'_>) -> Time {
+        let (balancer, backend) = (&ctx.spec.control_plane.load_balancer, self.rotation.backends[master]);
+        let name = Name::new("api-balancer").part(master.index() as u64);
+        let mut draw = ctx.draw(Purpose::Balancer, name, u64::from(backend.generation));
+        let at = match balancer.balance {
+            Balance::Held { .. } if backend.resigned => ctx.now + balancer.deregistration.sample(&mut draw),
+            Balance::Held { .. } if !reachable => ctx.now + balancer.lease.sample(&mut draw),
+            Balance::Held { .. } | Balance::Random | Balance::RoundRobin => {
+                self.rotation.threshold_reached_at(master, balancer, ctx.now, !reachable)
+                    + balancer.propagation.sample(&mut draw)
+            }
+        };
+        at + self.rotation.lag
+    }
+
+    /// Moves the virtual IP address if another node should now hold it, and handles the previous holder as a target
+    /// taken out of rotation. The address stays if no other node is healthy.
+    pub(super) fn fail_over_virtual_ip(&mut self, preferred: bool, ctx: &mut Ctx<'_>) {
+        let (before, now) = (self.rotation.turn, self.rotation.virtual_ip_holder(preferred));
+        self.rotation.turn = now;
+        if let Some(last) = before.filter(|_| before != now) {
+            self.cut_connections_if_configured(last, ctx);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::Span;
+    use crate::engine::Dist;
+    use crate::world::cluster::World;
+    use crate::world::testkit::small_spec;
+    use std::sync::Arc;
+
+    fn world_with_virtual_ip(preferred: bool) -> World {
+        let mut spec = small_spec();
+        let balancer = &mut spec.control_plane.load_balancer;
+        balancer.balance = Balance::Held { preferred };
+        balancer.lease = Dist::Fixed(Span::secs(50));
+        World::begin(Arc::new(spec), 1).expect("it fits")
+    }
+
+    #[test]
+    fn the_virtual_ip_fails_over_to_the_next_control_plane_node() {
+        let mut api = world_with_virtual_ip(false).api;
+        let holder = api.rotation.virtual_ip_holder(false).expect("somebody has it");
+        api.rotation.backends[holder].used = false;
+        let next = api.rotation.virtual_ip_holder(false).expect("another has it");
+        assert_ne!(next, holder);
+        (api.rotation.turn, api.rotation.backends[holder].used) = (Some(next), true);
+        assert_eq!(api.rotation.virtual_ip_holder(false), Some(next), "it keeps it");
+        assert_eq!(api.rotation.virtual_ip_holder(true), Some(MasterId(0)), "the first takes it back");
+    }
+
+    #[test]
+    fn an_unreachable_node_keeps_the_virtual_ip_until_its_lease_expires() {
+        let mut world = world_with_virtual_ip(true);
+        let first = world.machine_of(MasterId(0));
+        world.net.host_mut(first).powered = false;
+        let now = world.now();
+        let mut api = world.api.clone();
+        api.rotation.backends[MasterId(0)].passes = false;
+        assert_eq!(api.health_change_effective_at(MasterId(0), false, &world.ctx()), now + Span::secs(50));
+    }
+}

@@ -1,0 +1,134 @@
+//! Reconcile context: the controller manager process, its last observed revision and its API client.
+
+use crate::base::{Id, IdVec, Name, Version};
+use crate::world::behaviour::Behaviour;
+use crate::world::ids::{ClientId, MasterId, NodeId, PodId, PoolId, ZoneId};
+use crate::world::lease::pack_token;
+use crate::world::messages::effects::{Ctx, Reply, ReplyTo};
+use crate::world::store::{Change, NodeObject, PodObject, Revision};
+
+use super::Key;
+
+/// What the controllers know about a machine in addition to its Node object.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct InstanceInfo {
+    /// Stable identity of the machine, which keys its random samples.
+    pub(super) name: Name,
+    /// The machine's node pool, or `None` for a control-plane node.
+    pub(super) pool: Option<PoolId>,
+    /// The machine's failure domain.
+    pub(super) zone: ZoneId,
+    /// Whether the cloud provider has removed the instance.
+    pub(super) gone: bool,
+    /// Whether the cloud provider's volume detach operations hang for this machine.
+    pub(super) holds_volumes: bool,
+}
+
+/// A kind of controller write that does not go through a work queue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum NodeWrite {
+    /// Sets a node's Ready condition to Unknown.
+    NodeUnknown,
+    /// Marks a pod on an unreachable node as not Ready.
+    PodUnready,
+    /// Deletes a pod from a node with a NoExecute taint.
+    TaintEviction,
+    /// Removes an orphaned pod (pod garbage collection).
+    Orphan,
+    /// Deletes a Node object whose instance no longer exists.
+    NodeDeletion,
+    /// Deletes a pod from a node that is not Ready, when taint-based eviction is not in use.
+    PodEviction,
+    /// Attaches or detaches a volume. The accompanying `NodeId` holds the volume's index.
+    Volume,
+}
+
+/// A decoded request token, which identifies the write that an API response belongs to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum WriteToken {
+    /// A write made while reconciling this work queue key.
+    Of(Key),
+    /// A write outside the work queues, concerning this node.
+    For(NodeWrite, NodeId),
+}
+
+/// Context passed to controllers: the controller manager process, its API client and its view of the cluster.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ControllerContext<'a> {
+    pub(super) master: MasterId,
+    pub(super) client: ClientId,
+    pub(super) incarnation: u32,
+    pub(super) version: Version,
+    /// The last revision that the process has observed through its watch.
+    pub(super) cursor: Revision,
+    pub(super) machines: &'a IdVec<NodeId, InstanceInfo>,
+}
+
+impl ControllerContext<'_> {
+    /// Returns the pod as seen in the controller manager's cache, if it exists there.
+    pub(super) fn cached_pod(&self, pod: PodId, ctx: &Ctx<'_>) -> Option<PodObject> {
+        ctx.store.pods().at(pod, self.cursor).filter(|object| !object.gone)
+    }
+    /// Returns the Node as seen in the controller manager's cache, if it exists there.
+    pub(super) fn cached_node<'s>(&self, node: NodeId, ctx: &'s Ctx<'_>) -> Option<&'s NodeObject> {
+        ctx.store.nodes().at(node, self.cursor).filter(|object| object.exists)
+    }
+    /// Whether the node has the `out-of-service` taint and this controller manager version honors it.
+    pub(super) fn is_out_of_service(&self, node: NodeId, ctx: &Ctx<'_>) -> bool {
+        Behaviour::of(self.version).out_of_service
+            && self.cached_node(node, ctx).is_some_and(|node| node.out_of_service)
+    }
+    /// Whether the Node object exists and is not out of service.
+    pub(super) fn is_node_in_service(&self, node: NodeId, ctx: &Ctx<'_>) -> bool {
+        self.cached_node(node, ctx).is_some() && !self.is_out_of_service(node, ctx)
+    }
+    /// Sends a write for work queue key `key`. The response is decoded as [`WriteToken::Of`]. The caller must also
+    /// record the write with `Workqueue::record_write_sent`.
+    pub(super) fn write_for_key(&self, key: Key, change: Change, ctx: &mut Ctx<'_>) {
+        let (kind, index) = match key {
+            Key::Deployment(app) => (1, app.index()),
+            Key::Endpoints(app) => (2, app.index()),
+            Key::Set(set) => (3, set.index()),
+            Key::Budget(budget) => (4, budget.index()),
+            Key::Taints(node) => (5, node.index()),
+        };
+        let token = pack_token(kind, self.incarnation, index);
+        ctx.write(self.client, change, Reply::Always(ReplyTo::Controllers { master: self.master, token }));
+    }
+    /// Sends a write outside the work queues. Only a failure produces a response, which is decoded as
+    /// [`WriteToken::For`].
+    pub(super) fn write_for_node(&self, errand: NodeWrite, node: NodeId, change: Change, ctx: &mut Ctx<'_>) {
+        let kind = match errand {
+            NodeWrite::NodeUnknown => 6,
+            NodeWrite::PodUnready => 7,
+            NodeWrite::TaintEviction => 8,
+            NodeWrite::Orphan => 9,
+            NodeWrite::NodeDeletion => 10,
+            NodeWrite::PodEviction => 11,
+            NodeWrite::Volume => 12,
+        };
+        let token = pack_token(kind, self.incarnation, node.index());
+        ctx.write(self.client, change, Reply::OnFailure(ReplyTo::Controllers { master: self.master, token }));
+    }
+}
+
+/// Decodes the kind and index of a request token created by [`ControllerContext::write_for_key`] or
+/// [`ControllerContext::write_for_node`].
+pub(super) fn decode_token(kind: u32, index: usize) -> Option<WriteToken> {
+    let node = NodeId::from_index(index);
+    Some(match kind {
+        1 => WriteToken::Of(Key::Deployment(Id::from_index(index))),
+        2 => WriteToken::Of(Key::Endpoints(Id::from_index(index))),
+        3 => WriteToken::Of(Key::Set(Id::from_index(index))),
+        4 => WriteToken::Of(Key::Budget(Id::from_index(index))),
+        5 => WriteToken::Of(Key::Taints(node)),
+        6 => WriteToken::For(NodeWrite::NodeUnknown, node),
+        7 => WriteToken::For(NodeWrite::PodUnready, node),
+        8 => WriteToken::For(NodeWrite::TaintEviction, node),
+        9 => WriteToken::For(NodeWrite::Orphan, node),
+        10 => WriteToken::For(NodeWrite::NodeDeletion, node),
+        11 => WriteToken::For(NodeWrite::PodEviction, node),
+        12 => WriteToken::For(NodeWrite::Volume, node),
+        _ => return None,
+    })
+}

@@ -1,0 +1,52 @@
+//! Tracks which nodes the node health monitor must examine. A healthy node that renews its Lease and has not changed is
+//! only counted, so the cost of a check is proportional to the number of changes.
+
+use crate::base::id_set::ids_in_word;
+use crate::base::{IdSet, IdVec};
+use crate::world::ids::{NodeId, ZoneId};
+
+/// The nodes that need a health check (`doubted`), and the nodes known to be healthy in each zone (`well`).
+#[derive(Clone, Debug, Default)]
+pub(super) struct NodeCheckList {
+    doubted: IdSet<NodeId>,
+    well: IdVec<ZoneId, IdSet<NodeId>>,
+}
+
+impl NodeCheckList {
+    /// Marks the node to be examined in the next health check.
+    pub(super) fn mark_for_check(&mut self, node: NodeId) {
+        self.doubted.set(node, true);
+    }
+
+    /// Prepares a health check: moves nodes out of the healthy sets if they were marked for examination or are not
+    /// renewing their Lease (not in `beating`).
+    pub(super) fn prepare_check(&mut self, beating: &IdSet<NodeId>) {
+        for well in self.well.iter_mut() {
+            for word in 0..well.word_count() {
+                for node in ids_in_word(word, well.word(word) & (self.doubted.word(word) | !beating.word(word))) {
+                    well.set(node, false);
+                    self.doubted.set(node, true);
+                }
+            }
+        }
+    }
+
+    /// Returns the nodes that need a health check, in id order.
+    pub(super) fn nodes_to_check(&self) -> impl Iterator<Item = NodeId> {
+        self.doubted.iter()
+    }
+
+    /// Returns the number of nodes in the zone that are known to be healthy.
+    pub(super) fn healthy_count_in(&self, zone: ZoneId) -> u32 {
+        self.well.get(zone).map_or(0, IdSet::count)
+    }
+
+    pub(super) fn mark_healthy(&mut self, node: NodeId, zone: ZoneId) {
+        self.doubted.set(node, false);
+        self.well.entry(zone, IdSet::default()).set(node, true);
+    }
+
+    pub(super) fn remove_node(&mut self, node: NodeId) {
+        self.doubted.set(node, false);
+    }
+}

@@ -1,0 +1,138 @@
+use crate::world::components::etcd::EtcdNotice;
+use proptest::prelude::*;
+
+use super::script::{any_config, any_script};
+use super::*;
+use crate::world::components::etcd::{Ask, Broken};
+
+proptest! {
+    #![proptest_config(ProptestConfig {
+        cases: proptest_cases(300), failure_persistence: None, ..ProptestConfig::default()
+    })]
+
+    // `Harness::collect_outputs` checks all Raft safety properties after every event.
+    #[test]
+    fn raft_safety_holds_under_any_faults_and_the_cluster_recovers(
+        (setup, seed) in any_config(),
+        script in any_script(60),
+    ) {
+        let mut lab = setup.build(seed);
+        lab.run_script(&script);
+        for member in 0..setup.members {
+            prop_assert!(lab.etcd.serves(MasterId(member)), "{member} does not serve");
+        }
+        lab.assert_all_writes_completed(&script);
+        for (_, notice) in &lab.notices {
+            if let Notice::Etcd(EtcdNotice::StoredLate(RequestId(request))) = notice {
+                prop_assert!(matches!(lab.write_result(*request), Some((_, Err(_)))), "late without failure before");
+            }
+        }
+    }
+}
+
+#[test]
+fn the_self_check_detects_a_double_vote() {
+    let mut lab = HarnessConfig::of(3, WITH_PRE_VOTE).build(1);
+    lab.etcd.history.record_vote(0, 2, 1);
+    lab.etcd.history.record_vote(0, 2, 2);
+    assert_eq!(lab.etcd.check(), Err(Broken::OneVotePerTerm { member: 0, term: 2 }));
+}
+
+#[test]
+fn the_self_check_detects_two_leaders_in_one_term() {
+    let mut lab = HarnessConfig::of(3, WITH_PRE_VOTE).build(1);
+    lab.etcd.history.record_leader(0, 2);
+    lab.etcd.history.record_leader(1, 2);
+    assert_eq!(lab.etcd.check(), Err(Broken::ElectionSafety { term: 2 }));
+}
+
+#[test]
+fn the_self_check_detects_a_commit_that_no_quorum_has_on_disk() {
+    let mut lab = HarnessConfig::of(3, WITH_PRE_VOTE).build(1);
+    lab.run_until(at_ms(1_000));
+    lab.propose(lab.leader(), 1);
+    let (leader, now) = (lab.leader().0 as usize, lab.fake.now);
+    let log = lab.etcd.members[leader].log.clone();
+    lab.etcd.history.record_commit(leader, &log, 2, 1, now);
+    assert_eq!(lab.etcd.check(), Err(Broken::CommittedIsDurable { index: 2, disks: 0 }));
+}
+
+#[test]
+fn the_self_check_detects_a_direct_commit_of_an_older_terms_entry() {
+    let mut lab = HarnessConfig::of(3, WITH_PRE_VOTE).build(1);
+    lab.propose(lab.leader(), 1);
+    lab.run_until(at_ms(1_000));
+    let (leader, now) = (lab.leader().0 as usize, lab.fake.now);
+    let log = lab.etcd.members[leader].log.clone();
+    lab.etcd.history.record_commit(leader, &log, 2, 3, now);
+    assert_eq!(lab.etcd.check(), Err(Broken::CommitOfOwnTerm { member: leader as u32, index: 2, term: 1 }));
+}
+
+#[test]
+fn the_self_check_detects_a_leader_without_a_committed_entry() {
+    let mut lab = HarnessConfig::of(3, WITH_PRE_VOTE).build(1);
+    lab.propose(lab.leader(), 1);
+    lab.run_until(at_ms(1_000));
+    let leader = lab.leader().0 as usize;
+    lab.etcd.members[leader].log.truncate(1);
+    lab.etcd.members[leader].commit = 1;
+    assert_eq!(lab.etcd.check(), Err(Broken::LeaderCompleteness { member: leader as u32, index: 2 }));
+    lab.etcd.check_leader_append_only(lab.fake.now);
+    assert_eq!(lab.etcd.check(), Err(Broken::LeaderAppendOnly { member: leader as u32, index: 2 }));
+}
+
+#[test]
+fn the_self_check_detects_a_member_that_applies_a_different_entry() {
+    let mut lab = HarnessConfig::of(3, WITH_PRE_VOTE).build(1);
+    let follower = lab.follower().0 as usize;
+    lab.etcd.members[follower].commit = 2;
+    assert_eq!(lab.etcd.check(), Err(Broken::StateMachineSafety { member: follower as u32, index: 2 }));
+}
+
+#[test]
+fn the_self_check_detects_logs_that_differ_before_a_common_entry() {
+    let mut lab = HarnessConfig::of(3, WITH_PRE_VOTE).build(1);
+    let terms: [&[u32]; 2] = [&[2, 4], &[3, 4]];
+    for (member, terms) in terms.iter().enumerate() {
+        for term in *terms {
+            lab.etcd.members[member].log.append(*term, Time::ZERO, Time::ZERO);
+        }
+    }
+    assert_eq!(lab.etcd.check(), Err(Broken::LogMatching { one: 0, other: 1, index: 3 }));
+}
+
+#[test]
+fn the_self_check_detects_an_acknowledged_write_that_is_not_committed() {
+    let mut lab = HarnessConfig::of(3, WITH_PRE_VOTE).build(1);
+    lab.etcd.history.record_ack(2, 1);
+    assert_eq!(lab.etcd.check(), Err(Broken::AcknowledgedIsStored { index: 2 }));
+}
+
+// Raft, figure 2: a vote is persistent state. The voter and the candidate crash as soon as the vote is delivered, and
+// the third member then requests votes for the same term. The test uses leadership transfer campaigns because they do
+// not wait for the leader lease to expire.
+#[test]
+fn a_vote_is_persisted_across_a_crash() {
+    for version in [WITH_PRE_VOTE, WITHOUT_PRE_VOTE] {
+        let mut lab = HarnessConfig::of(3, version).build(1);
+        lab.run_until(at_ms(2_000));
+        let third = lab.leader();
+        let [first, voter] = lab.other_members(third)[..] else { panic!("three members") };
+        lab.signal(third, Signal::Kill);
+        lab.etcd.campaign(first.0 as usize, Ask::HandOver, &mut lab.fake.ctx());
+        while !lab.etcd.members[first.0 as usize].is_leader() {
+            let next = lab.fake.out.queue.next_time().expect("an election is under way");
+            lab.run_until(next);
+        }
+        assert_eq!(lab.etcd.members[first.0 as usize].hard.term, 2);
+        lab.signal(first, Signal::Kill);
+        lab.signal(voter, Signal::Kill);
+        lab.start(voter);
+        lab.start(third);
+        let asked = lab.fake.now;
+        lab.etcd.campaign(third.0 as usize, Ask::HandOver, &mut lab.fake.ctx());
+        lab.run_for(Span::millis(100));
+        assert_eq!(lab.etcd.members[third.0 as usize].hard.term, 2, "it asked for the term that the first has led");
+        assert_eq!(lab.elections_since(asked), [], "{version}");
+    }
+}

@@ -1,0 +1,46 @@
+//! The CNI plugin as a DaemonSet pod that writes its configuration to the node's disk when it starts.
+//!
+//! Until then the runtime reports NetworkReady=false and the node is NotReady (`pkg/kubelet/nodestatus`,
+//! ReadyCondition; containerd, `pkg/cri/server/status.go`). If the CNI pod is down later, running pods keep their
+//! network, but sandbox creation fails and the pod worker retries (`pkg/kubelet/pod_workers.go`, backOffPeriod).
+
+use super::Kubelets;
+use super::worker::WorkerStage;
+use crate::base::Span;
+use crate::world::ids::{NodeId, PodId};
+use crate::world::messages::effects::Ctx;
+
+/// Retry interval after sandbox creation fails. The real kubelet's jitter of up to 50% is not simulated. Source:
+/// kubernetes `pkg/kubelet/kubelet.go`, `backOffPeriod`.
+const SANDBOX_RETRY_INTERVAL: Span = Span::secs(10);
+
+impl Kubelets {
+    /// Whether the CNI plugin can set up a sandbox on this node: its pod is running, or it is not simulated as a pod.
+    pub(super) fn is_cni_available(&self, node: NodeId, ctx: &Ctx<'_>) -> bool {
+        let is_plugin = |pod: PodId| ctx.spec.apps[ctx.store.pods().app(pod)].is_cni;
+        let alive = |pod: PodId| self.workers.get(pod).is_some_and(|worker| worker.alive);
+        !self.cni || self.nodes[node].pods.iter().any(|pod| alive(*pod) && is_plugin(*pod))
+    }
+
+    /// If the container that just started is the CNI plugin, lets the node become Ready and retries failed sandbox
+    /// creations.
+    pub(super) fn on_cni_started(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+        if !self.cni || !ctx.spec.apps[ctx.store.pods().app(pod)].is_cni {
+            return;
+        }
+        let Some(node) = self.workers.get(pod).map(|worker| worker.node) else { return };
+        let kubelet = &mut self.nodes[node];
+        kubelet.configured = true;
+        if kubelet.settled && !kubelet.joined && kubelet.registered && kubelet.is_active() {
+            return self.on_runtime_ready(node, ctx);
+        }
+        for pod in self.nodes[node].pods.clone() {
+            let refused =
+                |worker: &super::worker::PodWorker| worker.stage == WorkerStage::Waiting && worker.mark > worker.added;
+            if let Some(worker) = self.workers.get(pod).filter(refused) {
+                let at = ctx.now.next_tick(worker.mark, SANDBOX_RETRY_INTERVAL);
+                self.enter_stage_until(pod, WorkerStage::Waiting, at, ctx);
+            }
+        }
+    }
+}

@@ -1,0 +1,45 @@
+//! Injected container crash loops, such as those caused by a bad image or a memory leak.
+
+use super::faults::Doomed;
+use super::{KubeletEvent, KubeletNotice, Kubelets};
+use crate::base::Span;
+use crate::world::ids::PodId;
+use crate::world::messages::effects::{Ctx, Notice};
+use crate::world::messages::event::Event;
+
+impl Kubelets {
+    /// Makes the targeted containers that start from now on crash once they have run for `after`.
+    pub fn doom(&mut self, whom: Doomed, after: Span) {
+        self.spare(whom);
+        self.doomed.push((whom, after));
+    }
+
+    /// Stops injecting crashes into the targeted containers.
+    pub fn spare(&mut self, whom: Doomed) {
+        self.doomed.retain(|(doomed, _)| *doomed != whom);
+    }
+
+    /// Returns how long the pod's container runs before an injected crash, or `None` if no crash fault targets it.
+    fn time_until_crash(&self, pod: PodId, ctx: &Ctx<'_>) -> Option<Span> {
+        let app = ctx.store.pods().app(pod);
+        let of = |(whom, _): &&(Doomed, Span)| *whom == Doomed::Pod(pod) || *whom == Doomed::App(app);
+        self.doomed.iter().filter(of).map(|(_, after)| *after).min()
+    }
+
+    /// Schedules the crash of a container that has just started, if a crash fault targets it.
+    pub(super) fn schedule_crash(&self, pod: PodId, ctx: &mut Ctx<'_>) {
+        let Some(worker) = self.workers.get(pod) else { return };
+        if let Some(after) = self.time_until_crash(pod, ctx) {
+            ctx.after(after, Event::Kubelet(KubeletEvent::Dies { pod, restarts: worker.restarts }));
+        }
+    }
+
+    /// Crashes the container as scheduled, unless it has since stopped or restarted, or the fault was cleared.
+    pub(super) fn on_crash_timer(&self, pod: PodId, restarts: u16, ctx: &mut Ctx<'_>) {
+        let is_it = |worker: super::PodWorker| worker.alive && worker.restarts == restarts;
+        if self.workers.get(pod).is_some_and(is_it) && self.time_until_crash(pod, ctx).is_some() {
+            ctx.notify(Notice::Kubelet(KubeletNotice::Sigkill(pod)));
+            ctx.notify(Notice::ContainerExited(pod));
+        }
+    }
+}

@@ -1,0 +1,492 @@
+//! Lifecycle of the kubelet process: node boot, start, restart, upgrade, shutdown and power loss.
+
+use std::collections::VecDeque;
+
+use super::worker::{PodWorker, WorkerStage};
+use super::{KubeletEvent, KubeletNotice, Kubelets};
+use crate::base::{IdSet, Name, Span, Time, Version};
+use crate::world::behaviour::Behaviour;
+use crate::world::ids::{AppId, ClientId, NodeId, PodId, PoolId};
+use crate::world::messages::effects::{Ctx, Notice};
+use crate::world::messages::event::Event;
+use crate::world::messages::fact::Fact;
+use crate::world::purpose::Purpose;
+use crate::world::spec::MachineSpec;
+
+/// Period of the PLEG relist. Source: `pkg/kubelet/kubelet.go` plegRelistPeriod.
+pub(super) const PLEG_RELIST_PERIOD: Span = Span::secs(1);
+/// Period of the status manager's batch sync. The node status is computed at the same interval.
+/// Source: `pkg/kubelet/status/status_manager.go` syncPeriod; nodeStatusUpdateFrequency of the kubelet's configuration.
+pub(super) const STATUS_SYNC_PERIOD: Span = Span::secs(10);
+/// Period of garbage collection for dead containers and sandboxes.
+/// Source: `pkg/kubelet/kubelet.go` ContainerGCPeriod.
+pub(super) const CONTAINER_GC_PERIOD: Span = Span::secs(60);
+/// Initial and maximum backoff between attempts to register a Node. The backoff doubles after each attempt.
+/// Source: `pkg/kubelet/kubelet_node_status.go` registerWithAPIServer.
+pub(super) const REGISTER_BACKOFF: (Span, Span) = (Span::millis(100), Span::secs(7));
+
+/// State of the kubelet process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ProcessState {
+    /// Not running: the process was stopped or failed to start, or the node is off or shutting down.
+    Down,
+    /// Launched but still initializing.
+    Starting,
+    /// Active, but has not yet listed its pods from the API server.
+    Acting,
+    /// Active, and has listed its pods from the API server.
+    Synced,
+}
+
+/// An injected fault that prevents a node from becoming Ready.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum KubeletFlaw {
+    /// The kubelet fails on every start, and systemd retries forever.
+    NeverStarts,
+    /// The API server rejects the kubelet, so it never registers its Node.
+    NeverRegisters,
+    /// The Node registers but stays NotReady because it has no container network.
+    NeverReady,
+}
+
+/// The state of one node's kubelet.
+#[derive(Clone, Debug)]
+pub(super) struct Kubelet {
+    /// Stable identity of the machine, which keys its random samples.
+    pub(super) name: Name,
+    /// The client that this kubelet uses to reach the API server.
+    pub(super) client: ClientId,
+    pool: Option<PoolId>,
+    pub(super) version: Version,
+    /// Incremented whenever the kubelet process starts or ends, so that events of an earlier process are ignored.
+    pub(super) incarnation: u32,
+    /// Incremented whenever Lease renewals start or stop, so that stale `Renews` events are ignored.
+    pub(super) renewals: u32,
+    process: ProcessState,
+    /// When the kubelet process became active, or `None` if it was already running when the run began.
+    since: Option<Time>,
+    /// Whether the kubelet's API writes currently succeed. Assumed true until notified otherwise, which is safe because
+    /// failed writes are retried.
+    pub(super) served: bool,
+    pub(super) registered: bool,
+    /// Backoff before the next attempt to register the Node.
+    pub(super) register_wait: Span,
+    /// Whether an attempt to register the Node is scheduled or in flight.
+    pub(super) registering: bool,
+    pub(super) joined: bool,
+    /// Whether the node's container runtime is ready.
+    pub(super) settled: bool,
+    /// Whether the CNI configuration is on disk. If the plugin runs as a pod, this is set when that pod first starts.
+    pub(super) configured: bool,
+    /// Whether the pod network is set up. Set when the node first becomes Ready, and cleared when its disk is wiped.
+    pub(super) network: bool,
+    /// Phase offset of the periodic PLEG relist.
+    relist: Time,
+    /// Phase offset of the status manager's periodic sync.
+    batch: Time,
+    /// Phase offset of the periodic garbage collection of dead containers and sandboxes.
+    collection: Time,
+    /// Whether a `StatusTick` event is already scheduled.
+    pub(super) tick_due: bool,
+    /// Pods that have a pod worker, in the order in which the kubelet first observed them.
+    pub(super) pods: Vec<PodId>,
+    /// Queue of pods waiting for an image pull. The pull for the first pod is in progress.
+    pub(super) pulls: VecDeque<PodId>,
+    images: IdSet<AppId>,
+    /// When the node's disk was last wiped.
+    pub(super) wiped: Option<Time>,
+    /// Whether graceful node shutdown has begun. The kubelet then starts no new pods.
+    pub(super) leaving: bool,
+    /// When an upgrade last changed how this kubelet computes container hashes. Containers started earlier are
+    /// restarted.
+    hashes_since: Time,
+    /// Whether a `RestartsStaticPods` notice is still to be sent after a change of the container hash algorithm.
+    rehashes: bool,
+    /// The container runtime is busy until this time.
+    pub(super) works_until: Time,
+    pub(super) flaw: Option<KubeletFlaw>,
+    /// Slowdown factor for container runtime operations on this node; 1 is normal speed.
+    pub(super) pace: u32,
+}
+
+impl Kubelet {
+    pub(super) fn new(name: Name, client: ClientId, pool: Option<PoolId>, version: Version) -> Kubelet {
+        Kubelet {
+            name,
+            client,
+            pool,
+            version,
+            incarnation: 0,
+            renewals: 0,
+            process: ProcessState::Down,
+            since: None,
+            served: true,
+            registered: false,
+            register_wait: REGISTER_BACKOFF.0,
+            registering: false,
+            joined: false,
+            settled: false,
+            configured: false,
+            network: false,
+            relist: Time::ZERO,
+            batch: Time::ZERO,
+            collection: Time::ZERO,
+            tick_due: false,
+            pods: Vec::new(),
+            pulls: VecDeque::new(),
+            images: IdSet::default(),
+            wiped: None,
+            leaving: false,
+            hashes_since: Time::ZERO,
+            rehashes: false,
+            works_until: Time::ZERO,
+            flaw: None,
+            pace: 1,
+        }
+    }
+
+    /// Puts the kubelet in the state of one that has been running since long before the run began.
+    pub(super) fn init_as_running(&mut self, version: Version, ctx: &Ctx<'_>) {
+        self.version = version;
+        (self.process, self.registered, self.joined, self.network) = (ProcessState::Synced, true, true, true);
+        (self.settled, self.configured) = (true, true);
+        self.relist = Time::ZERO + self.timer_offset(0, PLEG_RELIST_PERIOD, ctx);
+        // Kubelets that were started at the same time share the phases of the timers that begin at process start.
+        let started = if ctx.spec.timings.kubelets_together { Name::new("kubelets") } else { self.name };
+        self.batch = Time::ZERO + self.timer_offset_for(started, 1, STATUS_SYNC_PERIOD, ctx);
+        self.collection = Time::ZERO + self.timer_offset_for(started, 2, CONTAINER_GC_PERIOD, ctx);
+    }
+    /// Sets the version of the next kubelet process, and records whether that changes the container hash algorithm.
+    fn set_version(&mut self, version: Version, now: Time) {
+        let hash = |version| Behaviour::of(version).container_hash;
+        if hash(self.version) != hash(version) {
+            (self.hashes_since, self.rehashes) = (now, true);
+        }
+        self.version = version;
+    }
+    /// Returns the version-specific behaviour of this kubelet. It is not stored, to save memory: a `Kubelet` is kept
+    /// for every machine that ever existed.
+    #[inline(always)]
+    pub(super) fn behaviour(&self) -> Behaviour {
+        Behaviour::of(self.version)
+    }
+    /// Whether the pod network is set up, so that pods without `hostNetwork` can start.
+    pub(super) fn has_pod_network(&self) -> bool {
+        self.network
+    }
+    /// Whether the kubelet process is active and is the one identified by `incarnation`.
+    pub(super) fn is_active_incarnation(&self, incarnation: u32) -> bool {
+        self.incarnation == incarnation && self.is_active()
+    }
+    /// Whether the kubelet process is running and has finished initializing.
+    pub(super) fn is_active(&self) -> bool {
+        matches!(self.process, ProcessState::Acting | ProcessState::Synced)
+    }
+    /// Whether the kubelet has listed its pods and is managing them.
+    pub(super) fn is_synced(&self) -> bool {
+        self.process == ProcessState::Synced
+    }
+    /// Time of the next PLEG relist at or after `now`.
+    pub(super) fn next_relist(&self, now: Time) -> Time {
+        now.next_tick(self.relist, PLEG_RELIST_PERIOD)
+    }
+    /// Time of the status manager's next periodic sync, strictly after `now`.
+    pub(super) fn next_status_sync(&self, now: Time) -> Time {
+        (now + Span::nanos(1)).next_tick(self.batch, STATUS_SYNC_PERIOD)
+    }
+    /// Time of the next garbage collection of dead containers and sandboxes.
+    pub(super) fn next_container_gc(&self, now: Time) -> Time {
+        now.next_tick(self.collection, CONTAINER_GC_PERIOD)
+    }
+    /// Whether the kubelet process has been active for less than `age` at time `then`.
+    pub(super) fn is_younger_than(&self, age: Span, then: Time) -> bool {
+        self.since.is_some_and(|since| then.since(since) < age)
+    }
+    /// Whether the workload's image is cached on the node.
+    pub(super) fn has_image(&self, app: AppId) -> bool {
+        self.images.contains(app)
+    }
+    /// Records that the workload's image is cached on the node.
+    pub(super) fn remember_image(&mut self, app: AppId) {
+        self.images.set(app, true);
+    }
+    /// Returns a key for random samples that differs for each kubelet process and container restart, and between the
+    /// startup and termination of a pod.
+    pub(super) fn rng_ordinal(&self, worker: &PodWorker) -> u64 {
+        u64::from(self.incarnation) << 32 | u64::from(worker.restarts) << 1 | u64::from(worker.is_deleted())
+    }
+
+    fn timer_offset(&self, which: u64, period: Span, ctx: &Ctx<'_>) -> Span {
+        self.timer_offset_for(self.name, which, period, ctx)
+    }
+    fn timer_offset_for(&self, name: Name, which: u64, period: Span, ctx: &Ctx<'_>) -> Span {
+        ctx.draw(Purpose::Phase, name.part(which), u64::from(self.incarnation)).span_below(period)
+    }
+    /// Launches a new kubelet process, which becomes active after a sampled startup delay.
+    fn start(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
+        self.incarnation += 1;
+        self.leaving = false;
+        (self.process, self.tick_due, self.registering) = (ProcessState::Starting, false, false);
+        self.pulls.clear();
+        if self.flaw == Some(KubeletFlaw::NeverStarts) {
+            self.process = ProcessState::Down;
+            return;
+        }
+        let name = self.name.part(2);
+        let wait = ctx.spec.timings.kubelet_start;
+        let wait = wait.sample(&mut ctx.draw(Purpose::ProcessStart, name, u64::from(self.incarnation)));
+        ctx.after(wait, Event::Kubelet(KubeletEvent::Begins { node, incarnation: self.incarnation }));
+    }
+    /// Returns the startup and shutdown settings of this kubelet's machine.
+    pub(super) fn instance_spec<'a>(&self, ctx: &Ctx<'a>) -> &'a MachineSpec {
+        match self.pool {
+            Some(pool) => &ctx.spec.pools[pool].machine,
+            None => &ctx.spec.control_plane.machine,
+        }
+    }
+}
+
+impl Kubelets {
+    /// Starts the kubelet after the machine has booted. The kubelet then registers its Node and reports it Ready.
+    pub fn machine_up(&mut self, node: NodeId, version: Version, ctx: &mut Ctx<'_>) {
+        let kubelet = &mut self.nodes[node];
+        kubelet.set_version(version, ctx.now);
+        // No container survives a reboot, so none needs a restart for a changed hash.
+        kubelet.rehashes = false;
+        // `served` is set again once the kubelet's API client has connected.
+        (kubelet.registered, kubelet.joined, kubelet.served) = (false, false, false);
+        kubelet.settled = false;
+        kubelet.start(node, ctx);
+    }
+
+    /// Injects a fault into the node's kubelet, or clears it if `flaw` is `None`.
+    pub fn set_flaw(&mut self, node: NodeId, flaw: Option<KubeletFlaw>) {
+        self.nodes[node].flaw = flaw;
+    }
+
+    /// Multiplies the duration of the node's future container runtime operations by `factor` (at least 1).
+    pub fn set_pace(&mut self, node: NodeId, factor: u32) {
+        self.nodes[node].pace = factor.max(1);
+    }
+
+    /// Handles the start of an operating system shutdown: the kubelet exits and running containers receive SIGTERM.
+    ///
+    /// No preStop hooks run, and the API server is not informed.
+    pub fn machine_stops(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
+        self.end_process(node, ctx);
+        for pod in self.nodes[node].pods.clone() {
+            if self.workers.get(pod).is_some_and(|worker| worker.alive) {
+                ctx.note(Fact::PodTerminating { pod });
+                ctx.notify(Notice::Kubelet(KubeletNotice::Sigterm(pod)));
+            }
+        }
+    }
+
+    /// Handles power-off or power loss: kills the kubelet and all containers, and removes the pod sandboxes.
+    pub fn machine_off(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
+        self.end_process(node, ctx);
+        self.mark_runtime_idle(node, ctx);
+        for pod in std::mem::take(&mut self.nodes[node].pods) {
+            if let Some(worker) = self.workers.get(pod) {
+                if worker.alive {
+                    ctx.notify(Notice::Kubelet(KubeletNotice::Sigkill(pod)));
+                }
+                if worker.sandbox {
+                    ctx.notify(Notice::Kubelet(KubeletNotice::SandboxRemoved(pod)));
+                    ctx.note(Fact::PodSilent { pod });
+                }
+            }
+            self.workers.remove(pod);
+        }
+    }
+
+    /// Restarts the kubelet process, unless it is down. Containers keep running.
+    pub fn restart(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
+        if self.nodes[node].process == ProcessState::Down {
+            return;
+        }
+        self.end_process(node, ctx);
+        self.nodes[node].start(node, ctx);
+    }
+
+    /// Records that the node's disk was wiped, which removes cached images, local volumes and the CNI configuration.
+    pub fn wiped(&mut self, node: NodeId, now: Time) {
+        (self.nodes[node].images, self.nodes[node].wiped) = (IdSet::default(), Some(now));
+        (self.nodes[node].network, self.nodes[node].configured) = (false, false);
+    }
+
+    /// Records that the Node object no longer exists although it was not deleted. The kubelet registers again when it
+    /// restarts.
+    pub fn forgotten(&mut self, node: NodeId) {
+        (self.nodes[node].registered, self.nodes[node].joined) = (false, false);
+    }
+
+    /// Stops the kubelet process immediately. Containers keep running unmanaged.
+    pub fn stops(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
+        self.end_process(node, ctx);
+    }
+
+    /// Whether the kubelet process is stopped or its machine is off.
+    pub fn is_down(&self, node: NodeId) -> bool {
+        self.nodes[node].process == ProcessState::Down
+    }
+
+    /// Starts a stopped kubelet at `version`. It takes over the running containers once its API client has connected,
+    /// and restarts them if the new version computes container hashes differently.
+    pub fn starts(&mut self, node: NodeId, version: Version, ctx: &mut Ctx<'_>) {
+        let kubelet = &mut self.nodes[node];
+        kubelet.set_version(version, ctx.now);
+        kubelet.served = false;
+        kubelet.start(node, ctx);
+    }
+
+    /// Upgrades the kubelet in place by restarting it at `version`.
+    pub fn restart_as(&mut self, node: NodeId, version: Version, ctx: &mut Ctx<'_>) {
+        self.nodes[node].set_version(version, ctx.now);
+        self.restart(node, ctx);
+    }
+
+    /// Tells the kubelet whether its API writes currently succeed.
+    ///
+    /// Status updates that could not be sent during an outage are sent in the status manager's next periodic sync.
+    pub fn served(&mut self, node: NodeId, served: bool, ctx: &mut Ctx<'_>) {
+        let kubelet = &mut self.nodes[node];
+        if kubelet.served == served {
+            return;
+        }
+        kubelet.served = served;
+        if !kubelet.is_active() {
+            return;
+        }
+        if kubelet.registered {
+            ctx.notify(Notice::Kubelet(KubeletNotice::Pulse(node, served)));
+        }
+        if served {
+            self.stop_awaiting_statuses(node);
+            self.initial_sync(node, ctx);
+            self.schedule_status_sync(node, ctx);
+        }
+    }
+
+    /// Stops waiting for the watch to confirm the last status update of each pod on the node. That watch has ended, so
+    /// the status observed from now on is taken as current.
+    fn stop_awaiting_statuses(&mut self, node: NodeId) {
+        for place in 0..self.nodes[node].pods.len() {
+            self.stop_awaiting_status_of(self.nodes[node].pods[place]);
+        }
+    }
+
+    /// Stops waiting for the watch to confirm this pod's last status update, for example because another client has
+    /// overwritten it.
+    pub(crate) fn stop_awaiting_status_of(&mut self, pod: PodId) {
+        if self.workers.get(pod).is_some_and(|worker| !worker.echoed)
+            && let Some(worker) = self.workers.get_mut(pod)
+        {
+            worker.echoed = true;
+        }
+    }
+
+    /// Ends the kubelet process and invalidates all of its scheduled events.
+    fn end_process(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
+        let kubelet = &mut self.nodes[node];
+        if kubelet.process == ProcessState::Down {
+            return;
+        }
+        if kubelet.is_active() && kubelet.served && kubelet.registered {
+            ctx.notify(Notice::Kubelet(KubeletNotice::Pulse(node, false)));
+        }
+        kubelet.incarnation += 1;
+        kubelet.process = ProcessState::Down;
+        for pod in &kubelet.pods {
+            if let Some(worker) = self.workers.get_mut(*pod) {
+                worker.cancel_events();
+            }
+        }
+    }
+
+    /// Makes a starting kubelet process active: resets its timers, registers the Node if necessary and syncs its pods.
+    pub(super) fn activate_process(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
+        let kubelet = &mut self.nodes[node];
+        if kubelet.process != ProcessState::Starting {
+            return;
+        }
+        kubelet.process = ProcessState::Acting;
+        kubelet.since = Some(ctx.now);
+        kubelet.relist = ctx.now + kubelet.timer_offset(0, PLEG_RELIST_PERIOD, ctx);
+        (kubelet.batch, kubelet.collection) = (ctx.now, ctx.now);
+        kubelet.register_wait = REGISTER_BACKOFF.0;
+        let (registered, joined, version) = (kubelet.registered, kubelet.joined, kubelet.version);
+        if std::mem::take(&mut kubelet.rehashes) {
+            ctx.notify(Notice::Kubelet(KubeletNotice::RestartsStaticPods(node)));
+        }
+        if registered && kubelet.served {
+            ctx.notify(Notice::Kubelet(KubeletNotice::Pulse(node, true)));
+        }
+        if registered && !joined {
+            self.schedule_runtime_ready(node, ctx);
+        }
+        if !registered || ctx.store.nodes().now(node).version != version {
+            self.register_node(node, ctx);
+        }
+        self.initial_sync(node, ctx);
+    }
+
+    /// Performs the first pod sync after a kubelet start: takes over existing containers, then lists the node's pods.
+    /// Does nothing while the API server is unreachable, so containers keep running unmanaged.
+    fn initial_sync(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
+        let kubelet = &mut self.nodes[node];
+        if kubelet.process != ProcessState::Acting || !kubelet.served {
+            return;
+        }
+        kubelet.process = ProcessState::Synced;
+        for pod in kubelet.pods.clone() {
+            self.resume_pod(pod, ctx);
+        }
+        let at = ctx.cursor(self.nodes[node].client);
+        self.relist_from_api(node, at, ctx);
+        // Send any status updates that the previous kubelet process failed to send.
+        self.schedule_status_sync(node, ctx);
+    }
+
+    /// Resumes managing a pod after a kubelet restart, whether it is running or part-way through startup or
+    /// termination.
+    fn resume_pod(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+        let Some(worker) = self.workers.get_mut(pod) else { return };
+        let is_changed = worker.started < self.nodes[worker.node].hashes_since;
+        worker.added = ctx.now;
+        worker.backoffs = 0;
+        let (alive, sandbox, ends) = (worker.alive, worker.sandbox, worker.is_deleted());
+        match (alive, sandbox, ends) {
+            (true, _, true) => self.schedule_termination(pod, ctx),
+            (true, _, false) => {
+                self.resume_probes(pod, ctx);
+                if is_changed {
+                    self.stop_to_restart(pod, ctx);
+                }
+            }
+            (false, true, true) => self.remove_sandbox(pod, ctx),
+            (false, true, false) => match worker.stage {
+                WorkerStage::Pulling | WorkerStage::Backoff => self.ensure_image(pod, ctx),
+                WorkerStage::Starting => self.start_container(pod, ctx),
+                WorkerStage::Waiting
+                | WorkerStage::Sandbox
+                | WorkerStage::Running
+                | WorkerStage::Exited
+                | WorkerStage::Told
+                | WorkerStage::Hook
+                | WorkerStage::Stopping
+                | WorkerStage::Removing
+                | WorkerStage::Reclaiming
+                | WorkerStage::Done => {
+                    worker.mark = ctx.now;
+                    let at = self.nodes[worker.node].next_relist(ctx.now);
+                    self.enter_stage_until(pod, WorkerStage::Exited, at, ctx);
+                }
+            },
+            (false, false, true) => self.begin_reclaim(pod, ctx),
+            (false, false, false) => {
+                self.enter_stage_for(pod, WorkerStage::Waiting, ctx.spec.timings.pod_worker, Purpose::PodWorker, ctx)
+            }
+        }
+    }
+}

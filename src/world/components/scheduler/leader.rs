@@ -1,0 +1,345 @@
+//! The leading scheduler: its cache, its queue and its current scheduling cycle.
+
+use std::collections::BTreeMap;
+
+use super::SchedulerEvent;
+use super::cache::SchedulerCache;
+use super::filters::{Snapshot, check_daemon_pod_fits, nodes_lacking_capacity};
+use super::placing::NodePicker;
+use super::preemption;
+use super::queue::SchedulingQueue;
+use super::record::{StaticNodeInfo, excluding_filter, insufficient_resource};
+use super::unschedulable::Unschedulable;
+use super::volume_affinity::VolumeAffinity;
+use crate::base::{Id, IdVec, Time, Version};
+use crate::world::behaviour::Behaviour;
+use crate::world::ids::{ClientId, MasterId, NodeId, PodId};
+use crate::world::lease::pack_token;
+use crate::world::messages::effects::{Ctx, Outcome, Reply, ReplyTo};
+use crate::world::messages::event::Event;
+use crate::world::purpose::Purpose;
+use crate::world::store::{Change, PodObject, Revision, Touched};
+
+/// The request kind that marks a reply token as belonging to a pod binding.
+pub(super) const BIND_REQUEST_KIND: u32 = 1;
+/// The first minor version in which a Node update retries only the pods that the node could take. Source:
+/// `pkg/scheduler/eventhandlers.go`, `preCheckForNode`, which queueing hints replace from 1.32.
+const FILTERS_NODE_EVENTS_FROM: u16 = 22;
+
+/// A scheduler that is the leader, or the one that places the initial pods before a run.
+#[derive(Clone, Debug)]
+pub(super) struct Scheduler {
+    master: MasterId,
+    client: ClientId,
+    incarnation: u32,
+    behaviour: Behaviour,
+    /// See [`FILTERS_NODE_EVENTS_FROM`].
+    filters_node_events: bool,
+    cursor: Revision,
+    cache: SchedulerCache,
+    placing: NodePicker,
+    queue: SchedulingQueue,
+    /// Pods that preempted lower-priority pods, each with its nominated node.
+    nominated: Vec<(PodId, NodeId)>,
+    /// Why each Pending pod's last scheduling attempt failed.
+    pending: BTreeMap<PodId, Unschedulable>,
+    /// The current scheduling cycle: its pod, attempt number and end time.
+    cycle: Option<(PodId, u32, Time)>,
+}
+
+impl Scheduler {
+    /// Creates a scheduler with an empty cache and queue.
+    pub(super) fn new(
+        (master, client): (MasterId, ClientId),
+        incarnation: u32,
+        version: Version,
+        ctx: &Ctx<'_>,
+    ) -> Scheduler {
+        let behaviour = Behaviour::of(version);
+        Scheduler {
+            master,
+            client,
+            incarnation,
+            behaviour,
+            filters_node_events: version.minor >= FILTERS_NODE_EVENTS_FROM,
+            cursor: Revision(0),
+            cache: SchedulerCache::new(ctx, behaviour.taint_weight),
+            placing: NodePicker::default(),
+            queue: SchedulingQueue::new(behaviour.takes_backed_off),
+            nominated: Vec::new(),
+            pending: BTreeMap::new(),
+            cycle: None,
+        }
+    }
+
+    /// Lists all nodes and pods as of revision `at`. If `queues`, unbound pods are queued for scheduling.
+    pub(super) fn list_all(
+        &mut self,
+        at: Revision,
+        queues: bool,
+        machines: &IdVec<NodeId, StaticNodeInfo>,
+        ctx: &mut Ctx<'_>,
+    ) {
+        self.cursor = at;
+        self.cache.add_new_nodes(machines);
+        for node in machines.ids() {
+            if let Some(object) = ctx.store.nodes().at(node, at) {
+                self.cache.update_node(node, object, machines);
+            }
+        }
+        for pod in ctx.store.pods().ids() {
+            if let Some(object) = ctx.store.pods().at(pod, at) {
+                self.cache.update_pod(pod, &object, ctx);
+                self.update_queue(pod, &object, queues, ctx);
+            }
+        }
+        if queues {
+            self.retry_unschedulable(None, machines, ctx);
+        }
+    }
+
+    /// Applies the watch events between `from` and `to`. `queues` is false while the initial pods are placed, which
+    /// needs no queue.
+    pub(super) fn on_watch_events(
+        &mut self,
+        from: Revision,
+        to: Revision,
+        queues: bool,
+        machines: &IdVec<NodeId, StaticNodeInfo>,
+        ctx: &mut Ctx<'_>,
+    ) {
+        if to <= self.cursor {
+            return;
+        }
+        let store = ctx.store;
+        let Some(touched) = store.touched(from.max(self.cursor), to) else {
+            return self.list_all(to, queues, machines, ctx);
+        };
+        self.cursor = to;
+        self.cache.add_new_nodes(machines);
+        let (mut helps_all, mut updated) = (false, Vec::new());
+        for touched in touched {
+            match touched {
+                Touched::Pod(pod) => {
+                    let Some(object) = store.pods().at(pod, to) else { continue };
+                    helps_all |= self.cache.update_pod(pod, &object, ctx);
+                    self.update_queue(pod, &object, queues, ctx);
+                }
+                Touched::Node(node) => {
+                    let Some(object) = store.nodes().at(node, to) else { continue };
+                    if self.cache.update_node(node, object, machines) {
+                        // Deleting a node can remove a domain from any topology spread constraint.
+                        helps_all |= !self.filters_node_events || !object.exists;
+                        updated.push(node);
+                    }
+                }
+                Touched::Endpoint(_)
+                | Touched::Budget(_)
+                | Touched::Set(_)
+                | Touched::Deployment(_)
+                | Touched::Lease(_)
+                | Touched::Volume(_) => {}
+            }
+        }
+        if queues && (helps_all || !updated.is_empty()) {
+            self.retry_unschedulable((!helps_all).then_some(&updated), machines, ctx);
+        }
+        if queues {
+            self.start_next_cycle(ctx);
+        }
+    }
+
+    /// Picks a node for a pod and assumes the pod on it.
+    pub(super) fn place_pod(
+        &mut self,
+        pod: PodId,
+        attempt: u32,
+        machines: &IdVec<NodeId, StaticNodeInfo>,
+        ctx: &Ctx<'_>,
+    ) -> Result<NodeId, Unschedulable> {
+        let object = ctx.store.pods().now(pod);
+        let held = self.reserve_for_nominated_pods(pod, ctx);
+        let found = self.find_node(pod, attempt, machines, ctx);
+        self.cache.release(&held);
+        let node = found?;
+        self.cache.assume_pod(pod, object.app, node, ctx);
+        Ok(node)
+    }
+
+    /// Finds a node for a pod: its nominated node if the pod fits there, otherwise the best feasible node.
+    fn find_node(
+        &mut self,
+        pod: PodId,
+        attempt: u32,
+        machines: &IdVec<NodeId, StaticNodeInfo>,
+        ctx: &Ctx<'_>,
+    ) -> Result<NodeId, Unschedulable> {
+        let object = ctx.store.pods().now(pod);
+        let nominated = self.nominated.iter().find(|(other, _)| *other == pod).map(|(_, node)| *node);
+        if let Some(node) = nominated
+            && nodes_lacking_capacity(
+                object.app,
+                VolumeAffinity::of(pod, ctx),
+                Snapshot { cache: &self.cache, machines },
+                ctx,
+            )
+            .contains(&node)
+            && insufficient_resource(&ctx.spec.apps[object.app], &self.cache.nodes[node.index()], &machines[node])
+                .is_none()
+        {
+            return Ok(node);
+        }
+        match ctx.store.daemon_node(pod, ctx.spec) {
+            Some(node) => check_daemon_pod_fits(object.app, node, (&self.cache, machines), ctx),
+            None => {
+                let volume = VolumeAffinity::of(pod, ctx);
+                self.placing.pick_node(
+                    (object.app, volume),
+                    ctx.store.pods().name(pod),
+                    u64::from(attempt),
+                    (&mut self.cache, machines),
+                    ctx,
+                )
+            }
+        }
+    }
+
+    /// Reserves capacity for other nominated pods of equal or higher priority, and returns the reservations. Source:
+    /// `RunFilterPluginsWithNominatedPods` of `pkg/scheduler/framework/runtime/framework.go`.
+    fn reserve_for_nominated_pods(&mut self, pod: PodId, ctx: &Ctx<'_>) -> Vec<(NodeId, u32, u32)> {
+        let priority = |pod: PodId| ctx.spec.apps[ctx.store.pods().app(pod)].priority;
+        let others = self.nominated.iter().filter(|(other, _)| *other != pod && priority(*other) >= priority(pod));
+        let held: Vec<_> = others
+            .map(|(other, node)| {
+                let app = &ctx.spec.apps[ctx.store.pods().app(*other)];
+                (*node, app.cpu, app.memory)
+            })
+            .collect();
+        self.cache.reserve(&held);
+        held
+    }
+
+    /// Why a Pending pod's last scheduling attempt failed.
+    pub(super) fn why_pending(&self, pod: PodId) -> Option<Unschedulable> {
+        self.pending.get(&pod).copied()
+    }
+
+    /// Ends the current scheduling cycle: binds the pod, or tries preemption and requeues it.
+    pub(super) fn end_cycle(&mut self, machines: &IdVec<NodeId, StaticNodeInfo>, ctx: &mut Ctx<'_>) {
+        let Some((pod, attempt, at)) = self.cycle else { return };
+        if at != ctx.now {
+            return;
+        }
+        self.cycle = None;
+        if self.queue.contains(pod) && self.cache.node_of(pod).is_none() {
+            match self.place_pod(pod, attempt, machines, ctx) {
+                Ok(node) => {
+                    let token = pack_token(BIND_REQUEST_KIND, self.incarnation, pod.index());
+                    let reply = Reply::OnFailure(ReplyTo::Scheduler { master: self.master, token });
+                    ctx.write(self.client, Change::Bind { pod, node }, reply);
+                }
+                Err(why) => {
+                    self.pending.insert(pod, why);
+                    self.preempt(pod, attempt, machines, ctx);
+                    self.requeue(pod, false, ctx);
+                }
+            }
+        }
+        self.start_next_cycle(ctx);
+    }
+
+    /// Handles the API's response to a binding. On failure, releases the assumed placement and requeues the pod.
+    pub(super) fn on_bind_response(&mut self, pod: PodId, result: Outcome, ctx: &mut Ctx<'_>) {
+        let app = ctx.store.pods().app(pod);
+        if result.is_err() && self.cache.forget_pod(pod, app, ctx) {
+            self.requeue(pod, true, ctx);
+        }
+    }
+
+    /// Reactivates a pod whose back-off, or maximum time in the unschedulable queue, has expired.
+    pub(super) fn reactivate_pod(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+        self.queue.activate_if_due(pod, ctx.now);
+        self.start_next_cycle(ctx);
+    }
+
+    /// Preempts lower-priority pods if that lets `pod` fit, and nominates their node for it.
+    fn preempt(&mut self, pod: PodId, attempt: u32, machines: &IdVec<NodeId, StaticNodeInfo>, ctx: &mut Ctx<'_>) {
+        let known = self.nominated.iter().find(|(other, _)| *other == pod).map(|(_, node)| *node);
+        let nodes = |cache: &SchedulerCache, app| match ctx.store.daemon_node(pod, ctx.spec) {
+            Some(node) => vec![node],
+            None => nodes_lacking_capacity(app, VolumeAffinity::of(pod, ctx), Snapshot { cache, machines }, ctx),
+        };
+        let app = ctx.store.pods().app(pod);
+        if ctx.store.layout().workload(app).never_preempts || !preemption::may_preempt(pod, known, self.cursor, ctx) {
+            return;
+        }
+        let nodes = nodes(&self.cache, app);
+        let Some(found) = preemption::pick_candidate(pod, attempt, nodes, (&self.cache, machines, self.cursor), ctx)
+        else {
+            return;
+        };
+        let priority = |pod: PodId| ctx.spec.apps[ctx.store.pods().app(pod)].priority;
+        self.nominated
+            .retain(|(other, node)| *other != pod && (*node != found.node || priority(*other) >= priority(pod)));
+        self.nominated.push((pod, found.node));
+        for victim in found.victims {
+            if ctx.store.pods().at(victim, self.cursor).is_some_and(PodObject::is_live) {
+                ctx.write(self.client, Change::Preempt { pod: victim, by: pod }, Reply::Never);
+            }
+        }
+    }
+
+    fn update_queue(&mut self, pod: PodId, object: &PodObject, queues: bool, ctx: &Ctx<'_>) {
+        if object.node.is_some() || !object.is_live() {
+            self.queue.remove(pod);
+            if !self.pending.is_empty() {
+                self.pending.remove(&pod);
+                self.nominated.retain(|(other, _)| *other != pod);
+            }
+        } else if queues && !self.queue.contains(pod) {
+            self.queue.add(pod, ctx.spec.apps[object.app].priority, ctx.now);
+        }
+    }
+
+    fn requeue(&mut self, pod: PodId, error: bool, ctx: &mut Ctx<'_>) {
+        if let Some(at) = self.queue.requeue(pod, error, ctx.now, self.behaviour.unschedulable_flush) {
+            ctx.at(at, Event::Scheduler(SchedulerEvent::Flush { master: self.master, pod }));
+        }
+    }
+
+    /// Retries the unschedulable pods that an update of one of the `updated` nodes may help, or all of them for `None`.
+    fn retry_unschedulable(
+        &mut self,
+        updated: Option<&[NodeId]>,
+        machines: &IdVec<NodeId, StaticNodeInfo>,
+        ctx: &mut Ctx<'_>,
+    ) {
+        let (spec, store, records) = (ctx.spec, ctx.store, &self.cache.nodes);
+        let may_help = |pod: PodId| {
+            let Some(updated) = updated else { return true };
+            let (app, layout) = (store.pods().app(pod), store.layout());
+            let admits =
+                |node: &NodeId| excluding_filter(spec, layout, app, &records[node.index()], &machines[*node]).is_none();
+            updated.iter().any(admits)
+                || store.daemon_node(pod, spec).is_some_and(|node| updated.contains(&node))
+                || layout.pod_rules(spec, app).spreads.iter().any(|spread| spread.honors_taints)
+        };
+        for (pod, at) in self.queue.retry_unschedulable(ctx.now, may_help) {
+            ctx.at(at, Event::Scheduler(SchedulerEvent::Flush { master: self.master, pod }));
+        }
+    }
+
+    /// Starts the next scheduling cycle unless one is running. Cycles are serial, but bindings are written
+    /// asynchronously.
+    pub(super) fn start_next_cycle(&mut self, ctx: &mut Ctx<'_>) {
+        if self.cycle.is_some() {
+            return;
+        }
+        let Some((pod, attempt)) = self.queue.pop() else { return };
+        let name = ctx.store.pods().name(pod);
+        let mut draw = ctx.draw(Purpose::SchedulingCycle, name, u64::from(attempt));
+        let at = ctx.now + ctx.spec.timings.scheduling.sample(&mut draw);
+        self.cycle = Some((pod, attempt, at));
+        ctx.at(at, Event::Scheduler(SchedulerEvent::CycleEnds { master: self.master }));
+    }
+}

@@ -1,0 +1,144 @@
+//! The scheduler's counts of a workload's pods, by node and by zone.
+
+use crate::base::Id;
+use crate::base::id_set::{IDS_PER_WORD, word_and_mask};
+use crate::world::ids::{NodeId, ZoneId};
+
+/// The common (all pods, non-terminating pods) counts of a node, encoded as marks 0 to 2. Mark 3 means any other count.
+const COMMON_COUNTS: [(u32, u32); 3] = [(0, 0), (1, 1), (1, 0)];
+
+/// One workload's pod counts, by node and by zone.
+#[derive(Clone, Debug, Default)]
+pub(super) struct WorkloadPodCounts {
+    /// Each node's 2-bit index into [`COMMON_COUNTS`], stored as low and high bitmasks per 64 nodes. This is fast
+    /// because a decision reads hundreds of nodes, and most have at most one pod of the workload.
+    marks: Vec<[u64; 2]>,
+    /// The counts of the nodes that `COMMON_COUNTS` cannot represent, sorted by node.
+    several: Vec<(NodeId, (u32, u32))>,
+    /// Number of non-terminating pods in each zone.
+    in_zone: Vec<u32>,
+    /// The highest number of pods that any node has had.
+    most: u32,
+}
+
+impl WorkloadPodCounts {
+    /// The workload's (all, non-terminating) pod counts on a node.
+    #[inline]
+    pub(super) fn counts_on(&self, node: NodeId) -> (u32, u32) {
+        let (word, bit) = word_and_mask(node);
+        let [low, high] = self.marks.get(word).copied().unwrap_or_default();
+        let mark = usize::from(low & bit != 0) + 2 * usize::from(high & bit != 0);
+        COMMON_COUNTS.get(mark).copied().unwrap_or_else(|| self.uncommon_counts_on(node))
+    }
+    /// Groups the bitmask `nodes` of block `word` by number of non-terminating pods, and calls `tell` with each group
+    /// and its number.
+    #[inline]
+    pub(super) fn group_by_count(&self, word: usize, nodes: u64, mut tell: impl FnMut(u64, u32)) {
+        let [low, high] = self.marks.get(word).copied().unwrap_or_default();
+        if nodes & !low != 0 {
+            tell(nodes & !low, 0);
+        }
+        if nodes & low & !high != 0 {
+            tell(nodes & low & !high, 1);
+        }
+        if nodes & low & high != 0 {
+            let first = self.several.partition_point(|(node, _)| node.index() < word * IDS_PER_WORD);
+            let several = &self.several[first..first + (low & high).count_ones() as usize];
+            for alike in several.chunk_by(|(_, (_, one)), (_, (_, other))| one == other) {
+                let part = nodes & alike.iter().map(|(node, _)| word_and_mask(*node).1).sum::<u64>();
+                if part != 0 {
+                    tell(part, alike[0].1.1);
+                }
+            }
+        }
+    }
+    #[inline(never)]
+    fn uncommon_counts_on(&self, node: NodeId) -> (u32, u32) {
+        self.find_uncommon(node).map_or((0, 0), |place| self.several[place].1)
+    }
+    /// The number of the workload's non-terminating pods in a zone.
+    pub(super) fn count_in_zone(&self, zone: ZoneId) -> u32 {
+        self.in_zone.get(zone.index()).copied().unwrap_or(0)
+    }
+    /// The number of possible per-node pod counts: the highest so far, plus one for zero.
+    pub(super) fn count_upper_bound(&self) -> usize {
+        self.most as usize + 1
+    }
+
+    /// Counts a pod that was added to a node. `live` is false if it is terminating.
+    pub(super) fn add_pod(&mut self, (node, zone): (NodeId, ZoneId), live: bool) {
+        self.adjust((node, zone), 1, i32::from(live));
+    }
+    /// Stops counting a pod that was removed from a node. `live` is false if it was terminating.
+    pub(super) fn remove_pod(&mut self, (node, zone): (NodeId, ZoneId), live: bool) {
+        self.adjust((node, zone), -1, -i32::from(live));
+    }
+    /// Records that a pod on a node is now terminating or, if `live`, no longer is.
+    pub(super) fn set_pod_live(&mut self, (node, zone): (NodeId, ZoneId), live: bool) {
+        self.adjust((node, zone), 0, if live { 1 } else { -1 });
+    }
+
+    /// Adjusts a node's pod count by `total` and its non-terminating count by `live`.
+    fn adjust(&mut self, (node, zone): (NodeId, ZoneId), total: i32, live: i32) {
+        let before = self.counts_on(node);
+        let here = (before.0.saturating_add_signed(total), before.1.saturating_add_signed(live));
+        let mark = COMMON_COUNTS.iter().position(|few| *few == here);
+        if mark.is_none() || !COMMON_COUNTS.contains(&before) {
+            match (self.find_uncommon(node), mark) {
+                (Ok(place), Some(_)) => drop(self.several.remove(place)),
+                (Ok(place), None) => self.several[place].1 = here,
+                (Err(place), _) => self.several.insert(place, (node, here)),
+            }
+        }
+        let (word, bit) = word_and_mask(node);
+        for (digit, bits) in get_or_grow(&mut self.marks, word).iter_mut().enumerate() {
+            *bits = if mark.unwrap_or(COMMON_COUNTS.len()) >> digit & 1 == 1 { *bits | bit } else { *bits & !bit };
+        }
+        let in_zone = get_or_grow(&mut self.in_zone, zone.index());
+        *in_zone = in_zone.saturating_add_signed(live);
+        self.most = self.most.max(here.0);
+    }
+
+    fn find_uncommon(&self, node: NodeId) -> Result<usize, usize> {
+        self.several.binary_search_by_key(&node, |(node, _)| *node)
+    }
+}
+
+/// Returns the item at index `place`, growing the vector if needed. It grows by an eighth instead of doubling, because
+/// every workload has such vectors.
+fn get_or_grow<T: Clone + Default>(items: &mut Vec<T>, place: usize) -> &mut T {
+    if items.len() <= place {
+        let length = place + 1 + place / 8;
+        items.reserve_exact(length - items.len());
+        items.resize(length, T::default());
+    }
+    &mut items[place]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn terminating_pods_count_on_their_node_but_not_in_their_zone() {
+        let mut spots = WorkloadPodCounts::default();
+        let (here, there) = ((NodeId(70), ZoneId(1)), (NodeId(3), ZoneId(0)));
+        spots.add_pod(here, true);
+        spots.add_pod(here, true);
+        spots.add_pod(there, false);
+        spots.set_pod_live(here, false);
+        assert_eq!(
+            (spots.counts_on(here.0), spots.counts_on(there.0), spots.counts_on(NodeId(999))),
+            ((2, 1), (1, 0), (0, 0))
+        );
+        assert_eq!(
+            (spots.count_in_zone(ZoneId(1)), spots.count_in_zone(ZoneId(0)), spots.count_in_zone(ZoneId(7))),
+            (1, 0, 0)
+        );
+        spots.remove_pod(here, false);
+        spots.remove_pod(here, true);
+        spots.remove_pod(there, false);
+        assert!(spots.count_in_zone(ZoneId(1)) == 0 && spots.counts_on(here.0) == (0, 0));
+        assert_eq!(spots.count_upper_bound(), 3);
+    }
+}

@@ -1,0 +1,37 @@
+//! The constraint that a pod's volume puts on its placement.
+//!
+//! Source: `pkg/scheduler/framework/plugins/volumebinding`: the volume's node affinity, to a zone or to one node.
+
+use super::record::StaticNodeInfo;
+use super::unschedulable::Filter;
+use crate::world::ids::{NodeId, PodId, ZoneId};
+use crate::world::messages::effects::Ctx;
+
+/// The zone or node that a pod's volume is tied to. Empty if no volume has been provisioned.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct VolumeAffinity {
+    pub(super) zone: Option<ZoneId>,
+    node: Option<NodeId>,
+}
+
+impl VolumeAffinity {
+    /// Looks up the volume constraint of a pod that is about to be scheduled.
+    pub(super) fn of(pod: PodId, ctx: &Ctx<'_>) -> VolumeAffinity {
+        let zone = ctx.store.volume_of(pod).and_then(|volume| ctx.store.volume(volume).zone);
+        VolumeAffinity { zone, node: ctx.store.local_volume(pod).map(|volume| volume.node) }
+    }
+
+    /// Whether the volume allows every node.
+    pub(super) fn allows_any_node(self) -> bool {
+        self == VolumeAffinity::default()
+    }
+
+    /// The filter that rejects `node` because of the volume, if any.
+    pub(super) fn rejecting_filter(self, node: NodeId, machine: &StaticNodeInfo) -> Option<Filter> {
+        if self.zone.is_some_and(|zone| zone != machine.site.zone) {
+            Some(Filter::VolumeZone)
+        } else {
+            self.node.is_some_and(|own| own != node).then_some(Filter::VolumeNode)
+        }
+    }
+}

@@ -1,0 +1,56 @@
+//! Local PersistentVolumes. Each is on one node's disk, so a pod that uses it can run only on that node.
+//!
+//! Source: Kubernetes documentation, "Volumes", `local`: the volume has a required node affinity; nothing is attached
+//! or detached. With WaitForFirstConsumer it is provisioned on the node that the scheduler first chose for its pod.
+
+use super::Store;
+use crate::base::Time;
+use crate::world::ids::{AppId, NodeId, PodId};
+use crate::world::spec::AppSpec;
+
+/// A provisioned local volume.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LocalVolume {
+    /// The node whose disk holds the volume.
+    pub node: NodeId,
+    /// When the volume was provisioned. It is lost if the disk is wiped after this time.
+    pub made: Time,
+}
+
+/// Returns a workload's local volume slots, all unprovisioned: one per StatefulSet ordinal, or one shared by all pods.
+pub(super) fn unprovisioned_volumes(asked: &AppSpec) -> Vec<Option<LocalVolume>> {
+    let count = match asked.volume {
+        Some(volume) if volume.on_node => {
+            if asked.is_stateful() {
+                asked.replicas
+            } else {
+                1
+            }
+        }
+        Some(_) | None => 0,
+    };
+    vec![None; count as usize]
+}
+
+impl Store {
+    /// The local volume that a pod uses, if it has been provisioned.
+    pub fn local_volume(&self, pod: PodId) -> Option<LocalVolume> {
+        let (app, index) = self.local_volume_index(pod);
+        self.local[app].get(index).copied().flatten()
+    }
+
+    /// Provisions a pod's local volume on `node`, unless the pod needs none or the volume already exists.
+    pub(super) fn provision_local_volume(&mut self, pod: PodId, node: NodeId, now: Time) {
+        let (app, index) = self.local_volume_index(pod);
+        if let Some(volume) = self.local[app].get_mut(index) {
+            volume.get_or_insert(LocalVolume { node, made: now });
+        }
+    }
+
+    fn local_volume_index(&self, pod: PodId) -> (AppId, usize) {
+        let app = self.pods.app(pod);
+        // Skip the ordinal lookup unless there are several volumes. Most workloads have none.
+        let index = if self.local[app].len() > 1 { self.index_of(pod).unwrap_or(0) } else { 0 };
+        (app, index as usize)
+    }
+}

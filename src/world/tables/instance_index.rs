@@ -1,0 +1,56 @@
+//! An index of cloud instances by node group and slot. Upgrade tools query it at every step, so a scan would be too
+//! slow.
+
+use crate::base::{IdSet, IdVec};
+use crate::world::ids::{NodeId, PoolId};
+
+/// All instances ever launched, indexed by node group and by slot (position in the group).
+#[derive(Clone, Debug, Default)]
+pub(crate) struct InstanceIndex {
+    /// Running, non-detached control-plane instances. `workers` holds the same for each worker node group.
+    masters: IdSet<NodeId>,
+    workers: IdVec<PoolId, IdSet<NodeId>>,
+    /// For each slot number, the newest instance with that slot in any node group.
+    newest: Vec<Option<NodeId>>,
+    /// For each instance, the previous instance with the same slot number. Forms a linked list.
+    before: IdVec<NodeId, Option<NodeId>>,
+}
+
+impl InstanceIndex {
+    /// Records the next instance. A `pool` of `None` means the control plane.
+    pub(crate) fn add(&mut self, pool: Option<PoolId>, slot: u32, is_member: bool) {
+        let slot = slot as usize;
+        self.newest.resize(self.newest.len().max(slot + 1), None);
+        let node = self.before.push(self.newest[slot]);
+        self.newest[slot] = Some(node);
+        self.group_mut(pool).set(node, is_member);
+    }
+
+    /// Removes an instance from its node group because it was detached or is terminating.
+    pub(crate) fn remove_from_group(&mut self, pool: Option<PoolId>, node: NodeId) {
+        self.group_mut(pool).set(node, false);
+    }
+
+    /// Returns the node group's running, non-detached instances in ID order.
+    pub(crate) fn members(&self, pool: Option<PoolId>) -> impl Iterator<Item = NodeId> {
+        self.group(pool).into_iter().flat_map(IdSet::iter)
+    }
+
+    /// Returns the number of running, non-detached instances in the node group.
+    pub(crate) fn group_size(&self, pool: Option<PoolId>) -> u32 {
+        self.group(pool).map_or(0, IdSet::count)
+    }
+
+    /// Returns all instances of any node group that ever had this slot number, newest first.
+    pub(crate) fn instances_in_slot(&self, slot: u32) -> impl Iterator<Item = NodeId> {
+        std::iter::successors(self.newest.get(slot as usize).copied().flatten(), |node| self.before[*node])
+    }
+
+    fn group(&self, pool: Option<PoolId>) -> Option<&IdSet<NodeId>> {
+        pool.map_or(Some(&self.masters), |pool| self.workers.get(pool))
+    }
+
+    fn group_mut(&mut self, pool: Option<PoolId>) -> &mut IdSet<NodeId> {
+        pool.map_or(&mut self.masters, |pool| self.workers.entry(pool, IdSet::default()))
+    }
+}

@@ -1,0 +1,224 @@
+//! Losses behind a load balancer that retries another target when a connection is refused or times out.
+//!
+//! A refused attempt takes no time, and an unanswered one takes the load balancer's connect timeout. The request is
+//! lost if the client times out first. Requests sent on an established connection cannot be retried on another target.
+
+use super::cuts::InFlightOutcome;
+use super::exposure::LossRisk;
+use super::groups::ClientGroup;
+use super::picks::ConnectOutcomes;
+use crate::world::messages::effects::Ctx;
+use crate::world::messages::fact::Loss;
+use crate::world::spec::{Connections, Place};
+
+/// The probabilities with which a load balancer target fails a new connection.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(super) struct FailureOdds {
+    /// Probability that the connection is refused.
+    refuses: f64,
+    /// Probability that the connection times out.
+    silent: f64,
+}
+
+impl FailureOdds {
+    /// Computes a target's failure probabilities. `lost` and `share` are both fractions of all connections.
+    pub(super) fn of(lost: &[(LossRisk, f64)], share: f64) -> FailureOdds {
+        let part = |silent: bool| {
+            let lost = lost.iter().filter(|((_, loss), _)| (*loss == Loss::BlackHole) == silent);
+            lost.map(|(_, part)| part / share).sum::<f64>().min(1.0)
+        };
+        FailureOdds { refuses: part(false), silent: part(true) }
+    }
+
+    /// Adds `count` targets with these probabilities to a list of distinct probabilities and their target counts.
+    pub(super) fn add_to(self, targets: &mut Vec<(FailureOdds, usize)>, count: usize) {
+        match targets.iter_mut().find(|(other, _)| *other == self) {
+            Some((_, known)) => *known += count,
+            None => targets.push((self, count)),
+        }
+    }
+}
+
+/// `failing[n * columns + k]` is the probability that the first n attempts all fail, k of them by timeout, averaged
+/// over all choices of n distinct targets.
+struct RetryTable {
+    failing: Vec<f64>,
+    columns: usize,
+    targets: usize,
+}
+
+impl RetryTable {
+    /// Adds `count` targets that fail alike. The number of them among n chosen targets is hypergeometric.
+    fn add_targets(&mut self, fails: FailureOdds, count: usize) {
+        let (columns, before, all) = (self.columns, self.targets, self.targets + count);
+        let rows = (self.failing.len() / columns).min(all + 1);
+        // For the current value of `new`: `failing` given that `new` of the chosen targets are added ones, and the
+        // probability of that among each number of chosen targets.
+        let mut given = self.failing.clone();
+        let mut chance = vec![0.0; rows];
+        self.failing.fill(0.0);
+        for new in 0..rows.min(count + 1) {
+            // The values of `chance[chosen - 1]` for `new - 1` and for `new`.
+            let (mut with_fewer, mut with_same) = (0.0, 0.0);
+            for (chosen, chance) in chance.iter_mut().enumerate() {
+                let next_is_old = with_same * (before + new + 1).saturating_sub(chosen) as f64;
+                let next_is_new = with_fewer * (count + 1 - new) as f64;
+                with_same = match (chosen, new) {
+                    (0, 0) => 1.0,
+                    _ => (next_is_old + next_is_new) / (all + 1 - chosen) as f64,
+                };
+                with_fewer = std::mem::replace(chance, with_same);
+                let row = chosen * columns..(chosen + 1) * columns;
+                row.for_each(|cell| self.failing[cell] += given[cell] * with_same);
+            }
+            for cell in (columns..rows * columns).rev() {
+                let timed_out = if cell % columns > 0 { given[cell - columns - 1] * fails.silent } else { 0.0 };
+                given[cell] = given[cell - columns] * fails.refuses + timed_out;
+            }
+            given[..columns].fill(0.0);
+        }
+        self.targets = all;
+    }
+}
+
+/// Returns the probabilities that a connection is finally refused and that it times out. The load balancer tries up to
+/// `tries` distinct targets in random order, and the client can wait through `silences` connect timeouts.
+fn loss_probabilities(targets: &[(FailureOdds, usize)], tries: u32, silences: u64) -> (f64, f64) {
+    let tries = (tries as usize).min(targets.iter().map(|(_, count)| count).sum());
+    let patience = silences.min(tries as u64) as usize;
+    let columns = patience + 2;
+    let mut attempts = RetryTable { failing: vec![0.0; (tries + 1) * columns], columns, targets: 0 };
+    attempts.failing[0] = 1.0;
+    targets.iter().for_each(|(fails, count)| attempts.add_targets(*fails, *count));
+    let failing: Vec<&[f64]> = attempts.failing.chunks(columns).collect();
+    // Any attempt is equally likely to be the last. The client gives up during timeout number `patience + 1`.
+    let given_up = |tried: usize| failing[tried][patience + 1] * (patience + 1) as f64 / tried as f64;
+    let in_silence = |silent: usize| failing[tries][silent] * silent as f64 / tries as f64;
+    let silenced = (1..=tries).map(given_up).sum::<f64>() + (0..=patience).map(in_silence).sum::<f64>();
+    let refused =
+        (0..=patience).map(|silent| failing[tries][silent]).sum::<f64>() - (0..=patience).map(in_silence).sum::<f64>();
+    (refused.max(0.0), silenced)
+}
+
+impl ConnectOutcomes {
+    /// Adjusts the outcome probabilities for a load balancer that tries up to `tries` targets per connection.
+    pub(super) fn apply_balancer_retries(&mut self, targets: &[(FailureOdds, usize)], tries: u32, silences: u64) {
+        if self.bad.is_empty() {
+            return;
+        }
+        let is_silent = |((_, loss), _): &(LossRisk, f64)| *loss == Loss::BlackHole;
+        let sum =
+            |silent: bool| self.bad.iter().filter(|bad| is_silent(bad) == silent).map(|(_, part)| part).sum::<f64>();
+        let (refused_once, silenced_once) = (sum(false), sum(true));
+        let (refused, silenced) = loss_probabilities(targets, tries, silences);
+        let of = |now: f64, once: f64| if once > 0.0 { now / once } else { 0.0 };
+        let (refused_left, silenced_left) = (of(refused, refused_once), of(silenced, silenced_once));
+        for bad in &mut self.bad {
+            bad.1 *= if is_silent(bad) { silenced_left } else { refused_left };
+        }
+        self.hides_failures = self.bad.iter().any(|(_, part)| *part <= 0.0);
+        self.bad.retain(|(_, part)| *part > 0.0);
+        let served: f64 = self.good.iter().map(|(_, part)| part).sum();
+        let more = of(1.0 - refused - silenced, served);
+        self.good.iter_mut().for_each(|(_, part)| *part *= more);
+    }
+}
+
+impl ClientGroup {
+    /// Turns the loss of a connection that was still being opened into a resend, if the load balancer retries another
+    /// target before the client times out.
+    pub(super) fn outcome_after_balancer_retry(&self, fate: InFlightOutcome, ctx: &Ctx<'_>) -> InFlightOutcome {
+        let spec = &ctx.spec.groups[self.id];
+        let balancer = match (spec.place, spec.connections) {
+            (Place::Outside, Connections::New) => ctx.spec.apps[self.app].balancer.as_ref(),
+            _ => None,
+        };
+        let Some(balancer) = balancer else { return fate };
+        match fate {
+            InFlightOutcome::Lost(Loss::Refused) if balancer.next_tries > 0 => InFlightOutcome::Repeated,
+            InFlightOutcome::Lost(Loss::BlackHole) if balancer.silences(spec.timeout) > 0 => InFlightOutcome::Repeated,
+            _ => fate,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const HEALTHY: FailureOdds = FailureOdds { refuses: 0.0, silent: 0.0 };
+    const REFUSING: FailureOdds = FailureOdds { refuses: 1.0, silent: 0.0 };
+    const UNRESPONSIVE: FailureOdds = FailureOdds { refuses: 0.0, silent: 1.0 };
+
+    fn loss_probabilities(targets: &[FailureOdds], tries: u32, silences: u64) -> (f64, f64) {
+        let mut distinct = Vec::new();
+        targets.iter().for_each(|fails| fails.add_to(&mut distinct, 1));
+        super::loss_probabilities(&distinct, tries, silences)
+    }
+
+    /// Enumerates every order in which the load balancer can try the targets.
+    fn losses_by_enumeration(targets: &[FailureOdds], tries: u32, silences: u64) -> (f64, f64) {
+        let (mut refused, mut silenced) = (0.0, 0.0);
+        for (index, target) in targets.iter().enumerate() {
+            let rest = [&targets[..index], &targets[index + 1..]].concat();
+            let retry =
+                |silences| (tries > 1 && !rest.is_empty()).then(|| losses_by_enumeration(&rest, tries - 1, silences));
+            let after_refusal = retry(silences).unwrap_or((1.0, 0.0));
+            let after_timeout = silences.checked_sub(1).and_then(retry).unwrap_or((0.0, 1.0));
+            refused += target.refuses * after_refusal.0 + target.silent * after_timeout.0;
+            silenced += target.refuses * after_refusal.1 + target.silent * after_timeout.1;
+        }
+        (refused / targets.len() as f64, silenced / targets.len() as f64)
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn grouping_targets_with_equal_failure_odds_matches_enumeration(
+            kinds in proptest::collection::vec(0_usize..4, 1..7),
+            tries in 1_u32..5,
+            silences in 0_u64..4,
+        ) {
+            let all = [HEALTHY, REFUSING, UNRESPONSIVE, FailureOdds { refuses: 0.25, silent: 0.5 }];
+            let targets: Vec<FailureOdds> = kinds.into_iter().map(|kind| all[kind]).collect();
+            assert_lost(&targets, (tries, silences), losses_by_enumeration(&targets, tries, silences));
+        }
+    }
+
+    #[track_caller]
+    fn assert_lost(targets: &[FailureOdds], (tries, silences): (u32, u64), (refused, silenced): (f64, f64)) {
+        let (was_refused, was_silenced) = loss_probabilities(targets, tries, silences);
+        let near = |one: f64, other: f64| (one - other).abs() < 1e-12;
+        assert!(near(was_refused, refused) && near(was_silenced, silenced), "{was_refused} {was_silenced}");
+    }
+
+    #[test]
+    fn one_bad_target_loses_nothing_if_the_load_balancer_retries() {
+        assert_eq!(loss_probabilities(&[HEALTHY, REFUSING, HEALTHY], 2, 0), (0.0, 0.0));
+        assert_eq!(loss_probabilities(&[HEALTHY, UNRESPONSIVE, HEALTHY], 2, 1), (0.0, 0.0));
+        assert_lost(&[HEALTHY, REFUSING, HEALTHY], (1, 0), (1.0 / 3.0, 0.0));
+    }
+
+    #[test]
+    fn unresponsive_targets_lose_requests_when_the_client_times_out_first() {
+        assert_lost(&[HEALTHY, UNRESPONSIVE, HEALTHY], (3, 0), (0.0, 1.0 / 3.0));
+        // The two unresponsive targets come first in one of six cases, and the client cannot wait through a second
+        // timeout.
+        assert_lost(&[HEALTHY, UNRESPONSIVE, HEALTHY, UNRESPONSIVE], (3, 1), (0.0, 1.0 / 6.0));
+        assert_lost(&[HEALTHY, UNRESPONSIVE, HEALTHY, UNRESPONSIVE], (3, 2), (0.0, 0.0));
+    }
+
+    #[test]
+    fn the_last_attempt_determines_the_loss_cause_when_all_attempts_fail() {
+        assert_lost(&[REFUSING, REFUSING], (3, 0), (1.0, 0.0));
+        assert_lost(&[UNRESPONSIVE, UNRESPONSIVE], (3, 5), (0.0, 1.0));
+        // Either a refusal followed by a timeout, or the reverse.
+        assert_lost(&[REFUSING, UNRESPONSIVE], (2, 1), (0.5, 0.5));
+    }
+
+    /// Every node can forward to the same bad pod, so each attempt fails independently.
+    #[test]
+    fn attempts_on_partly_failing_targets_fail_independently() {
+        let third = FailureOdds { refuses: 1.0 / 3.0, silent: 0.0 };
+        assert_lost(&[third; 5], (3, 1), (1.0 / 27.0, 0.0));
+    }
+}

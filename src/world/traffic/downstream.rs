@@ -1,0 +1,151 @@
+//! Failures after a request has reached the pod that the client connected to: a front tier fails to forward it, or a
+//! pod with a faulty template returns an error. With Poisson arrivals, splitting the count by probability is exact.
+
+use std::sync::Arc;
+
+use super::backends::Backends;
+use super::even_shares::Shares;
+use super::exposure::LossRisk;
+use super::groups::{ClientGroup, RequestShare, SimulationMode};
+use super::service_time::ServiceTimes;
+use crate::base::Span;
+use crate::engine::Draw;
+use crate::world::ids::{PodId, SetId};
+use crate::world::messages::fact::Loss;
+use crate::world::spec::Spec;
+
+/// Adds the pods' server errors to `lost` and merges duplicates. Values are fractions of the requests that reach a pod.
+fn add_server_errors(
+    shares: &[RequestShare],
+    mut lost: Vec<(LossRisk, f64)>,
+    backends: &Backends,
+) -> Arc<[(LossRisk, f64)]> {
+    let of = |share: &RequestShare| {
+        let errors = backends.serving_profile(share.pod).errors;
+        (errors > 0.0).then_some(((Some(share.pod), Loss::ServerError), share.part * errors))
+    };
+    lost.extend(shares.iter().filter_map(of));
+    lost.sort_by_key(|(peril, _)| *peril);
+    lost.dedup_by(|later, first| {
+        let same = later.0 == first.0;
+        if same {
+            first.1 += later.1;
+        }
+        same
+    });
+    lost.into()
+}
+
+/// Request metrics for a set of pods.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Served {
+    /// Requests per second.
+    pub rate: f64,
+    /// The fraction of requests answered with an error.
+    pub errors: f64,
+    /// The p99 latency of the slowest pod.
+    pub p99: Span,
+}
+
+/// Returns the metrics of the requests that `groups` send to the ReplicaSet's pods, or `None` if there are none.
+pub(super) fn replica_set_metrics<'g>(
+    groups: impl Iterator<Item = &'g ClientGroup>,
+    set: SetId,
+    backends: &Backends,
+    spec: &Spec,
+) -> Option<Served> {
+    let (mut rate, mut errors, mut p99) = (0.0, 0.0, Span::ZERO);
+    for group in groups.filter(|group| group.manner != SimulationMode::Streams) {
+        for share in group.current_shares().iter().filter(|share| backends.pods[share.pod].set == set) {
+            let (of, sort) = (share.part * group.clock.rate.as_f64(), backends.serving_profile(share.pod));
+            let warm = backends.pods[share.pod].is_warm();
+            rate += of;
+            errors += of * sort.errors;
+            let time = ServiceTimes::new(&spec.apps[sort.app], warm, spec.groups[group.id].timeout)
+                .for_contention(backends.works);
+            p99 = p99.max(time.slowed(sort.slower).quantile(0.99));
+        }
+    }
+    (rate > 0.0).then(|| Served { rate, errors: errors / rate, p99 })
+}
+
+impl ClientGroup {
+    /// Recomputes how successfully connected requests are distributed over pods, and which fractions of them still
+    /// fail.
+    pub(super) fn update_shares(&mut self, backends: &Backends) {
+        let shares = self.tally.shares();
+        let Some(tier) = &self.tier else {
+            if backends.flawed {
+                self.beyond = add_server_errors(&shares, Vec::new(), backends);
+            }
+            self.shares = Shares::Listed(shares);
+            return;
+        };
+        let (mut shares, lost) = tier.extend_to_backends(&shares);
+        self.beyond = add_server_errors(&shares, lost, backends);
+        let all: f64 = shares.iter().map(|share| share.part).sum();
+        shares.iter_mut().for_each(|share| share.part /= all);
+        self.shares = Shares::Listed(shares.into());
+    }
+
+    /// Returns every way in which a request can currently be lost, both when connecting and afterwards.
+    pub(super) fn loss_risks(&self) -> Vec<LossRisk> {
+        let mut perils = self.tally.loss_risks();
+        perils.extend(self.beyond.iter().map(|(peril, _)| *peril));
+        perils
+    }
+
+    /// Whether every request that connects still fails afterwards, allowing for rounding error.
+    pub(super) fn all_fail_downstream(&self) -> bool {
+        self.downstream_loss_fraction() > 1.0 - 1e-9
+    }
+
+    /// Returns the fraction of requests that connect successfully but still fail.
+    pub(super) fn downstream_loss_fraction(&self) -> f64 {
+        self.beyond.iter().map(|(_, share)| share).sum::<f64>().min(1.0)
+    }
+
+    /// Samples how many successfully connected requests fail for each cause. Returns `(cause, count, expected count)`.
+    #[inline]
+    pub(super) fn sample_downstream_losses(
+        &self,
+        (count, mean): (u64, f64),
+        draw: &mut Draw,
+    ) -> Vec<(LossRisk, u64, f64)> {
+        if self.beyond.is_empty() {
+            return Vec::new();
+        }
+        let (mut left, mut share) = (count, 1.0);
+        let last = if self.shares.explicit().is_empty() { self.beyond.len() } else { 0 };
+        let split = self.beyond.iter().enumerate().map(|(place, (peril, part))| {
+            let all = place + 1 == last;
+            let count = if all { left } else { draw.binomial(left, (part / share).min(1.0)) };
+            (left, share) = (left - count, share - part);
+            (*peril, count, mean * part)
+        });
+        split.collect()
+    }
+
+    /// Samples the final pod of a request that connected to `picked`, or the way in which the request fails.
+    pub(super) fn sample_final_pod(
+        &self,
+        picked: PodId,
+        backends: &Backends,
+        draw: &mut Draw,
+    ) -> Result<PodId, LossRisk> {
+        let pod = match &self.tier {
+            None => picked,
+            Some(tier) => match tier.outcomes_of(picked) {
+                Some(picks) => picks.sample(draw.unit())?.pod,
+                None => return Err((Some(picked), Loss::NoEndpoint)),
+            },
+        };
+        ClientGroup::sample_server_error(pod, backends, draw).map_or(Ok(pod), Err)
+    }
+
+    /// Samples whether the pod answers one request with a server error.
+    fn sample_server_error(pod: PodId, backends: &Backends, draw: &mut Draw) -> Option<LossRisk> {
+        let errors = backends.serving_profile(pod).errors;
+        (errors > 0.0 && draw.unit() < errors).then_some((Some(pod), Loss::ServerError))
+    }
+}

@@ -1,0 +1,305 @@
+//! An optimization for workloads with thousands of healthy pods, so that one pod's change need not touch the others.
+//!
+//! While every endpoint of a client group is healthy, each client sends an equal share to every pod. The group then
+//! stores only the period during which each pod was an endpoint (a `EndpointSet`), instead of a list of per-pod shares.
+//! It returns to explicit lists as soon as any request can fail.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::backends::{Backends, ConnectResponse};
+use super::groups::{Client, ClientGroup, ClientLocation, RequestShare, SimulationMode};
+use super::settle::PastInterval;
+use super::target_classes::EntryTarget;
+use super::view::{EndpointView, EndpointViews};
+use crate::base::Time;
+use crate::world::ids::{AppId, NodeId, PodId};
+use crate::world::messages::effects::Ctx;
+use crate::world::spec::Connections;
+use crate::world::store::Revision;
+
+/// Minimum number of endpoints for the `EndpointSet` optimization. Below it, an explicit list is cheaper, mainly in
+/// memory.
+const MIN_EVEN_ENDPOINTS: usize = 1000;
+
+/// How a client group's answered requests are distributed over pods.
+#[derive(Clone, Debug)]
+pub(super) enum Shares {
+    /// An explicit share for each pod.
+    Listed(Arc<[RequestShare]>),
+    /// Equal shares: for each client, the fraction of the group's requests that it sends to each of its endpoints.
+    Even(Arc<[f64]>),
+}
+
+/// The healthy endpoints that one client chooses from evenly, with their recent history.
+#[derive(Clone, Debug, Default)]
+pub(super) struct EndpointSet {
+    /// Maps a pod and the time it became an endpoint to the time it was removed, or [`Time::NEVER`] if it is still
+    /// present.
+    stays: BTreeMap<(PodId, Time), Time>,
+    /// Number of current endpoints.
+    count: usize,
+}
+
+/// For each client, the periods during which one pod was among its endpoints.
+pub(super) struct EndpointPeriods(Vec<Vec<(Time, Time)>>);
+
+impl Shares {
+    /// Returns the explicit per-pod shares, or an empty slice for `Shares::Even`.
+    pub(super) fn explicit(&self) -> &[RequestShare] {
+        match self {
+            Shares::Listed(shares) => shares,
+            Shares::Even(_) => &[],
+        }
+    }
+}
+
+impl EndpointSet {
+    fn of(pods: impl Iterator<Item = PodId>, now: Time) -> EndpointSet {
+        let stays: BTreeMap<(PodId, Time), Time> = pods.map(|pod| ((pod, now), Time::NEVER)).collect();
+        EndpointSet { count: stays.len(), stays }
+    }
+    fn periods_of(&self, pod: PodId) -> impl DoubleEndedIterator<Item = (Time, Time)> + '_ {
+        self.stays.range((pod, Time::ZERO)..=(pod, Time::NEVER)).map(|((_, from), until)| (*from, *until))
+    }
+    /// Whether the pod is currently an endpoint.
+    fn contains(&self, pod: PodId) -> bool {
+        self.periods_of(pod).next_back().is_some_and(is_ongoing)
+    }
+    fn insert(&mut self, pod: PodId, now: Time) {
+        if !self.contains(pod) {
+            self.stays.insert((pod, now), Time::NEVER);
+            self.count += 1;
+        }
+    }
+    fn remove(&mut self, pod: PodId, now: Time) {
+        let last = self.stays.range_mut((pod, Time::ZERO)..=(pod, Time::NEVER)).next_back();
+        if let Some((_, until)) = last.filter(|(_, until)| **until == Time::NEVER) {
+            *until = now;
+            self.count -= 1;
+        }
+    }
+    /// Discards the pod's history, because no earlier request to it is still in flight.
+    fn clear_history_of(&mut self, pod: PodId, now: Time) {
+        let there = self.contains(pod);
+        let stays: Vec<Time> = self.periods_of(pod).map(|(from, _)| from).collect();
+        for from in stays {
+            self.stays.remove(&(pod, from));
+        }
+        if there {
+            self.stays.insert((pod, now), Time::NEVER);
+        }
+    }
+    /// Discards periods that ended by `before`, but only once ended periods outnumber current ones.
+    fn prune_history(&mut self, before: Time) {
+        if self.stays.len() > 2 * self.count {
+            self.stays.retain(|_, until| *until > before);
+        }
+    }
+}
+
+impl PastInterval {
+    /// Returns the fraction of this interval's requests that went to or through the pod.
+    pub(super) fn fraction_at_pod(&self, pod: PodId, stays: &EndpointPeriods) -> f64 {
+        match &self.shares {
+            Shares::Listed(shares) => {
+                shares.iter().filter(|share| share.goes_through(pod)).map(|share| share.part).sum::<f64>()
+            }
+            Shares::Even(parts) => {
+                let there = |stays: &Vec<(Time, Time)>| stays.iter().any(|stay| period_contains(*stay, self.flow.from));
+                parts.iter().zip(&stays.0).filter(|(_, stays)| there(stays)).map(|(part, _)| part).sum::<f64>()
+            }
+        }
+    }
+}
+
+fn period_contains((from, until): (Time, Time), at: Time) -> bool {
+    from <= at && at < until
+}
+
+/// Whether the client has at least `MIN_EVEN_ENDPOINTS` endpoints, all healthy and evenly weighted.
+fn qualifies_for_even_shares(client: &Client, app: AppId, views: &EndpointViews) -> bool {
+    let ClientLocation::Node(node) = client.seat else { return false };
+    client.picks.good.len() >= MIN_EVEN_ENDPOINTS
+        && client.picks.bad.is_empty()
+        && client.stale.is_empty()
+        && views.get(node, app).is_some_and(EndpointView::is_evenly_weighted)
+}
+
+fn is_ongoing((_, until): (Time, Time)) -> bool {
+    until == Time::NEVER
+}
+
+/// Expands equal shares into an explicit per-pod list, using the endpoint periods that `counts` accepts.
+fn expand_even_shares(
+    parts: &[f64],
+    crowds: &[EndpointSet],
+    counts: impl Fn((Time, Time)) -> bool,
+) -> Vec<RequestShare> {
+    let of = |(part, crowd): (&f64, &EndpointSet)| {
+        let there = crowd.stays.iter().filter(|((_, from), until)| counts((*from, **until)));
+        there.map(|((pod, _), _)| (*pod, *part)).collect::<Vec<_>>()
+    };
+    let mut all: Vec<(PodId, f64)> = parts.iter().zip(crowds).flat_map(of).collect();
+    all.sort_by_key(|(pod, _)| *pod);
+    all.dedup_by(|later, first| {
+        let same = later.0 == first.0;
+        first.1 += if same { later.1 } else { 0.0 };
+        same
+    });
+    all.into_iter().map(|(pod, part)| RequestShare { via: EntryTarget::Direct, front: None, pod, part }).collect()
+}
+
+impl ClientGroup {
+    /// Switches to the equal-share representation if every client of the group qualifies.
+    pub(super) fn try_use_even_shares(&mut self, views: &EndpointViews, backends: &Backends, ctx: &Ctx<'_>) {
+        let are_crowds =
+            |clients: &[Client]| clients.iter().all(|client| qualifies_for_even_shares(client, self.app, views));
+        let may = !self.clients.is_empty()
+            && are_crowds(&self.clients)
+            && self.tier.is_none()
+            && self.manner == SimulationMode::Counts
+            && ctx.spec.groups[self.id].connections == Connections::New
+            && !backends.nameless
+            && !backends.flawed
+            && !backends.lists;
+        if may {
+            let pods = |client: &Client| EndpointSet::of(client.picks.good.iter().map(|(path, _)| path.pod), ctx.now);
+            self.crowds = self.clients.iter().map(pods).collect();
+            self.recompute_even_shares();
+        }
+    }
+
+    fn recompute_even_shares(&mut self) {
+        let clients = self.crowds.len() as f64;
+        self.shares = Shares::Even(self.crowds.iter().map(|crowd| 1.0 / crowd.count as f64 / clients).collect());
+    }
+
+    /// Applies a node's kube-proxy sync to the equal-share representation. Returns `false` if that is not in use or no
+    /// longer applies, in which case the caller must refresh the group.
+    pub(super) fn apply_sync_to_even_shares(
+        &mut self,
+        (node, from, to): (NodeId, Revision, Revision),
+        views: &EndpointViews,
+        backends: &Backends,
+        ctx: &Ctx<'_>,
+    ) -> bool {
+        if self.crowds.is_empty() {
+            return false;
+        }
+        let (Ok(place), app) = (self.find_client(ClientLocation::Node(node)), self.app) else { return false };
+        let Some(crowd) = self.crowds.get_mut(place) else { return false };
+        let Some(view) = views.get(node, app).filter(|view| view.is_evenly_weighted()) else { return false };
+        for pod in ctx.store.endpoints_touched(from, to).filter(|pod| ctx.store.pods().app(*pod) == app) {
+            if !view.has_ready_endpoint(pod) {
+                crowd.remove(pod, ctx.now);
+            } else if backends.connect_response(Some(node), pod) == ConnectResponse::Serves {
+                crowd.insert(pod, ctx.now);
+            } else {
+                return false;
+            }
+        }
+        let goes_on = crowd.count >= MIN_EVEN_ENDPOINTS;
+        if goes_on {
+            self.recompute_even_shares();
+        }
+        goes_on
+    }
+
+    /// Whether the equal-share representation is in use and remains valid after this pod's change.
+    pub(super) fn even_shares_stay_valid(&self, pod: PodId, backends: &Backends) -> bool {
+        let serves = |(client, crowd): (&Client, &EndpointSet)| {
+            !crowd.contains(pod) || backends.connect_response(client.seat.node(), pod) == ConnectResponse::Serves
+        };
+        !self.crowds.is_empty() && self.clients.iter().zip(&self.crowds).all(serves)
+    }
+
+    /// Converts equal shares back to explicit per-pod lists. Returns whether the group was using equal shares.
+    pub(super) fn use_explicit_shares(&mut self) -> bool {
+        if self.crowds.is_empty() {
+            return false;
+        }
+        self.shares = Shares::Listed(self.current_shares().into());
+        let crowds = std::mem::take(&mut self.crowds);
+        for past in &mut self.past {
+            if let Shares::Even(parts) = &past.shares {
+                let at = past.flow.from;
+                past.shares =
+                    Shares::Listed(expand_even_shares(parts, &crowds, |stay| period_contains(stay, at)).into());
+            }
+        }
+        true
+    }
+
+    /// Returns the current distribution of answered requests as an explicit per-pod list.
+    pub(super) fn current_shares(&self) -> Vec<RequestShare> {
+        match &self.shares {
+            Shares::Listed(shares) => shares.to_vec(),
+            Shares::Even(parts) => expand_even_shares(parts, &self.crowds, is_ongoing),
+        }
+    }
+
+    /// Returns the first pod that currently answers the group's requests.
+    pub(super) fn first_serving_pod(&self) -> Option<PodId> {
+        let there = |crowd: &EndpointSet| {
+            let first = crowd.stays.iter().find(|((_, from), until)| is_ongoing((*from, **until)));
+            first.map(|((pod, _), _)| *pod)
+        };
+        match &self.shares {
+            Shares::Listed(shares) => shares.first().map(|share| share.pod),
+            Shares::Even(_) => self.crowds.iter().filter_map(there).min(),
+        }
+    }
+
+    /// Returns the fraction of answered requests that currently goes to or through the pod.
+    pub(super) fn current_fraction_at(&self, pod: PodId) -> f64 {
+        match &self.shares {
+            Shares::Listed(shares) => {
+                shares.iter().filter(|share| share.goes_through(pod)).map(|share| share.part).sum::<f64>()
+            }
+            Shares::Even(parts) => parts
+                .iter()
+                .zip(&self.crowds)
+                .filter(|(_, crowd)| crowd.contains(pod))
+                .map(|(part, _)| part)
+                .sum::<f64>(),
+        }
+    }
+
+    /// Returns the periods during which the pod was each client's endpoint. Empty unless equal shares are in use.
+    #[inline]
+    pub(super) fn endpoint_periods_of(&self, pod: PodId) -> EndpointPeriods {
+        if self.crowds.is_empty() {
+            return EndpointPeriods(Vec::new());
+        }
+        EndpointPeriods(self.crowds.iter().map(|crowd| crowd.periods_of(pod).collect()).collect())
+    }
+
+    /// Returns the pods that may have in-flight requests under the equal-share representation.
+    pub(super) fn even_share_pods(&self) -> impl Iterator<Item = PodId> + '_ {
+        let asked = |stay| self.past.iter().any(|past| period_contains(stay, past.flow.from));
+        let of = move |crowd: &'_ EndpointSet| {
+            let stays = crowd.stays.iter().filter(|((_, from), until)| asked((*from, **until)));
+            stays.map(|((pod, _), _)| *pod).collect::<Vec<PodId>>()
+        };
+        self.crowds.iter().flat_map(of)
+    }
+
+    /// Removes the pod from past intervals, because none of its requests is still in flight.
+    pub(super) fn remove_pod_from_history(&mut self, pod: PodId, now: Time) {
+        self.crowds.iter_mut().for_each(|crowd| crowd.clear_history_of(pod, now));
+        for past in &mut self.past {
+            if let Shares::Listed(shares) = &mut past.shares
+                && shares.iter().any(|share| share.goes_through(pod))
+            {
+                *shares = shares.iter().filter(|share| !share.goes_through(pod)).copied().collect();
+            }
+        }
+    }
+
+    /// Discards endpoint history from before the oldest request that may be in flight.
+    pub(super) fn prune_endpoint_history(&mut self, now: Time) {
+        let oldest = self.past.iter().map(|past| past.flow.from).min().unwrap_or(now);
+        self.crowds.iter_mut().for_each(|crowd| crowd.prune_history(oldest));
+    }
+}

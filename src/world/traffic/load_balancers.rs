@@ -1,0 +1,211 @@
+//! Applies changes of external load balancers and their targets to the client groups outside the cluster.
+
+use std::sync::Arc;
+
+use super::Traffic;
+use super::backends::Backends;
+use super::cuts::Interruption;
+use super::even_shares::Shares;
+use super::groups::{ClientGroup, RequestShare, SimulationMode};
+use super::ledger::Ledger;
+use super::picks::node_forwarding;
+use super::settle::PastInterval;
+use super::target_classes::{ClassHistory, ClassId, ClassSnapshot, EntryTarget, TargetClasses};
+use crate::base::Time;
+use crate::world::ids::{AppId, GroupId, NodeId};
+use crate::world::messages::effects::Ctx;
+use crate::world::spec::{ExternalPolicy, Place, Spec};
+use crate::world::tables::targets::{Splice, Target};
+
+impl Traffic {
+    /// Applies a change to the targets of the workload's external load balancer.
+    pub fn targets_changed(&mut self, app: AppId, ctx: &mut Ctx<'_>) {
+        let before = self.backends.balancer(app).map_or(0, |classes| classes.targets().len());
+        self.on_targets_spliced(app, &Splice { removed: 0..before, added: ctx.targets.of(app).len() }, ctx);
+    }
+
+    /// Like [`Traffic::targets_changed`], if only the targets in `splice` have changed.
+    pub(crate) fn on_targets_spliced(&mut self, app: AppId, splice: &Splice, ctx: &mut Ctx<'_>) {
+        let groups = self.external_groups(app, ctx.spec);
+        self.settle_requests(&groups, ctx);
+        self.splice_targets(app, splice, &groups, ctx);
+        self.refresh_groups(&groups, ctx);
+    }
+
+    /// Closes all connections through one target of the workload's load balancer.
+    pub fn severed(&mut self, app: AppId, target: Target, ctx: &mut Ctx<'_>) {
+        let groups = self.external_groups(app, ctx.spec);
+        self.settle_requests(&groups, ctx);
+        for id in groups.iter().copied() {
+            self.groups[id].cut_target_connections(target, &self.backends, &mut self.ledgers[id], ctx);
+        }
+        if let Target::Node(node) = target {
+            self.set_interrupted(app, node, ctx.now);
+        }
+        self.refresh_groups(&groups, ctx);
+    }
+
+    /// Starts tracking the targets of each load balancer that has clients.
+    pub(super) fn track_balancers(&mut self, ctx: &Ctx<'_>) {
+        for app in ctx.spec.apps.ids() {
+            let groups = self.external_groups(app, ctx.spec);
+            let Some(reach) = groups.iter().map(|id| self.groups[*id].reach).max() else { continue };
+            self.backends.add_balancer(app, TargetClasses::new(reach));
+            self.splice_targets(app, &Splice { removed: 0..0, added: ctx.targets.of(app).len() }, &groups, ctx);
+        }
+    }
+
+    fn splice_targets(&mut self, app: AppId, splice: &Splice, groups: &[GroupId], ctx: &Ctx<'_>) {
+        let Some(classes) = self.backends.balancer_mut(app) else { return };
+        classes.splice(splice, ctx.targets.of(app), ctx.now);
+        for target in splice.added_targets(ctx.targets.of(app)) {
+            if let Target::Node(node) = *target {
+                self.subscribe_to_rules(node, app, groups, ctx);
+                self.classify_target(node, app, ctx);
+            }
+        }
+    }
+
+    /// Updates the node's class on the workload's load balancer, after its rules for the workload changed. Settle the
+    /// client groups first, and refresh them afterwards. Returns whether the class changed.
+    pub(super) fn reclassify(&mut self, node: NodeId, app: AppId, ctx: &Ctx<'_>) -> bool {
+        let Some(before) = self.target_class_of(node, app) else { return false };
+        self.classify_target(node, app, ctx);
+        self.target_class_of(node, app) != Some(before)
+    }
+
+    /// Updates the node's class on all load balancers after its power or network link changed. `was_up` says whether it
+    /// carried requests until now.
+    pub(super) fn reclassify_host(&mut self, node: NodeId, was_up: bool, ctx: &Ctx<'_>) {
+        for app in self.backends.load_balanced_workloads() {
+            if was_up {
+                self.set_interrupted(app, node, ctx.now);
+            }
+            if self.target_class_of(node, app).is_some() {
+                // A node that loses power also loses its subscribers.
+                self.subscribe_to_rules(node, app, &self.external_groups(app, ctx.spec), ctx);
+                self.classify_target(node, app, ctx);
+            }
+        }
+    }
+
+    fn target_class_of(&self, node: NodeId, app: AppId) -> Option<ClassId> {
+        self.backends.balancer(app)?.class_of(node)
+    }
+
+    fn subscribe_to_rules(&mut self, node: NodeId, app: AppId, groups: &[GroupId], ctx: &Ctx<'_>) {
+        for group in groups {
+            self.views.track_rules(node, app, *group, ctx);
+        }
+    }
+
+    fn classify_target(&mut self, node: NodeId, app: AppId, ctx: &Ctx<'_>) {
+        let policy = ctx.spec.apps[app].balancer.as_ref().map_or(ExternalPolicy::Cluster, |spec| spec.policy);
+        let forwarding = node_forwarding(node, app, policy, &self.views, &self.backends);
+        if let Some(classes) = self.backends.balancer_mut(app) {
+            classes.classify(node, forwarding, ctx.now);
+        }
+    }
+
+    fn set_interrupted(&mut self, app: AppId, node: NodeId, now: Time) {
+        if let Some(classes) = self.backends.balancer_mut(app) {
+            classes.set_interrupted(node, now);
+        }
+    }
+
+    /// Returns the client groups that connect through the workload's load balancer.
+    fn external_groups(&self, app: AppId, spec: &Spec) -> Vec<GroupId> {
+        let outside = |id: &GroupId| match spec.groups[*id].place {
+            Place::Outside => true,
+            Place::Pool(_) | Place::App(_) => false,
+        };
+        self.asking[app].iter().copied().filter(outside).filter(|id| self.groups[*id].app == app).collect()
+    }
+}
+
+impl ClientGroup {
+    fn cut_target_connections(&mut self, target: Target, backends: &Backends, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
+        let open = self.clients.iter().flat_map(|client| &client.pool.open);
+        let cut: u64 = open.filter(|open| open.path.goes_through(target)).map(|open| open.count).sum();
+        for client in &mut self.clients {
+            client.pool.open.retain(|open| !open.path.goes_through(target));
+        }
+        match self.manner {
+            SimulationMode::Streams => self.end_streams(None, (cut, cut), ledger, ctx),
+            SimulationMode::Counts | SimulationMode::Calls => {
+                self.interrupt_target_requests(target, Interruption::Cut, backends, ledger, ctx)
+            }
+        }
+    }
+}
+
+/// Identifies the requests that went through one load balancer target.
+pub(super) struct TargetFilter {
+    target: Target,
+    history: ClassHistory,
+}
+
+impl TargetFilter {
+    pub(super) fn new(target: Target, app: AppId, backends: &Backends, now: Time) -> TargetFilter {
+        let history = match (target, backends.balancer(app)) {
+            (Target::Node(node), Some(classes)) => classes.class_history(node, now),
+            (Target::Node(_), None) | (Target::Pod(_), _) => ClassHistory::default(),
+        };
+        TargetFilter { target, history }
+    }
+
+    /// Returns those of `shares`, which applied at `sent`, that include requests through the target.
+    pub(super) fn matching_shares<'s>(&self, shares: &'s Shares, sent: Time) -> impl Iterator<Item = &'s RequestShare> {
+        let class = self.history.class_at(sent);
+        shares.explicit().iter().filter(move |share| self.matches(share, class))
+    }
+
+    fn matches(&self, share: &RequestShare, class: Option<ClassId>) -> bool {
+        match (self.target, share.via) {
+            (Target::Node(node), EntryTarget::Node(other)) => node == other,
+            (Target::Node(_), EntryTarget::Class(id)) => class == Some(id),
+            (Target::Pod(pod), EntryTarget::Direct) => share.front.unwrap_or(share.pod) == pod,
+            (Target::Node(_), EntryTarget::Direct) | (Target::Pod(_), EntryTarget::Node(_) | EntryTarget::Class(_)) => {
+                false
+            }
+        }
+    }
+
+    /// Returns the fraction of the interval's requests that went through the target.
+    pub(super) fn fraction_of(&self, past: &PastInterval) -> f64 {
+        self.matching_shares(&past.shares, past.flow.from)
+            .map(|share| share.part / f64::from(target_count(share, past)))
+            .sum()
+    }
+
+    /// Removes the requests through the target from the interval.
+    pub(super) fn remove_from(&self, past: &mut PastInterval) {
+        if self.matching_shares(&past.shares, past.flow.from).next().is_none() {
+            return;
+        }
+        let class = self.history.class_at(past.flow.from);
+        let rest = |share: &RequestShare| match (self.matches(share, class), f64::from(target_count(share, past))) {
+            (false, _) => Some(*share),
+            (true, targets) => {
+                (targets > 1.0).then(|| RequestShare { part: share.part - share.part / targets, ..*share })
+            }
+        };
+        past.shares = Shares::Listed(past.shares.explicit().iter().filter_map(rest).collect());
+        let without = |snapshot: &ClassSnapshot| {
+            let members = snapshot.members - u32::from(class == Some(snapshot.id));
+            ClassSnapshot { members, ..snapshot.clone() }
+        };
+        past.classes = past.classes.as_ref().map(|classes| Arc::from_iter(classes.iter().map(without)));
+    }
+}
+
+/// Returns the number of targets over which one of the interval's shares is spread.
+fn target_count(share: &RequestShare, past: &PastInterval) -> u32 {
+    match share.via {
+        EntryTarget::Direct | EntryTarget::Node(_) => 1,
+        EntryTarget::Class(id) => {
+            let mut classes = past.classes.as_deref().unwrap_or_default().iter();
+            classes.find(|class| class.id == id).map_or(1, |class| class.members)
+        }
+    }
+}

@@ -1,0 +1,83 @@
+//! Decides which cluster changes affect a client group. Other changes do not end the group's current interval.
+
+use super::backends::Backends;
+use super::even_shares::{EndpointPeriods, Shares};
+use super::groups::{ClientGroup, SimulationMode};
+use super::settle::PastInterval;
+use super::target_classes::EntryTarget;
+use crate::base::{IdSet, Time};
+use crate::world::ids::{AppId, NodeId, PodId};
+use crate::world::messages::effects::Ctx;
+use crate::world::spec::{Connections, Place};
+
+impl ClientGroup {
+    /// Whether the group has recently sent requests to the pod or can send some now.
+    pub(super) fn is_affected_by_pod(&self, pod: PodId) -> bool {
+        let stays = self.endpoint_periods_of(pod);
+        self.past.iter().any(|past| self.interval_used_pod(past, pod, &stays)) || self.can_reach(pod)
+    }
+    /// Whether the group's outcomes depend only on the endpoints in its clients' node rules, and not on earlier
+    /// requests. If so, a refresh can be skipped while those endpoints are unchanged.
+    pub(super) fn depends_only_on_endpoints(&self, ctx: &Ctx<'_>) -> bool {
+        let is_plain = self.tier.is_none() && self.manner == SimulationMode::Counts && self.crowds.is_empty();
+        let on_nodes = matches!(ctx.spec.groups[self.id].place, Place::Pool(_));
+        is_plain && on_nodes && self.tally.is_stable() && self.settled > Time::ZERO && !self.has_moved
+    }
+    /// Whether the group is outside the cluster and its outcomes are up to date, so that a node's rules affect them only
+    /// by changing the node's class of load balancer targets.
+    pub(super) fn depends_only_on_classes(&self, ctx: &Ctx<'_>) -> bool {
+        let spec = &ctx.spec.groups[self.id];
+        let is_plain =
+            self.tier.is_none() && self.manner == SimulationMode::Counts && spec.connections == Connections::New;
+        is_plain && spec.place == Place::Outside && self.clients.iter().all(|client| !client.picks.hides_failures)
+    }
+    /// Whether a request sent now can reach the pod.
+    pub(super) fn can_reach(&self, pod: PodId) -> bool {
+        if !self.crowds.is_empty() {
+            return self.current_fraction_at(pod) > 0.0;
+        }
+        self.clients.iter().any(|client| {
+            client.picks.can_route_to(pod)
+                || client.pool.open.iter().any(|open| open.path.pod == pod)
+                || client.stale.points_to(pod)
+        }) || self.tier.as_ref().is_some_and(|tier| tier.routes_to(pod))
+            || self.calls.any_at_pod(pod)
+    }
+    /// Whether any request of a past interval went to or through the pod. Shares are sorted by pod unless there is a
+    /// front tier or a load balancer target.
+    fn interval_used_pod(&self, past: &PastInterval, pod: PodId, stays: &EndpointPeriods) -> bool {
+        match &past.shares {
+            Shares::Listed(shares) => {
+                match self.tier.is_none() && shares.last().is_some_and(|it| it.via == EntryTarget::Direct) {
+                    true => shares.binary_search_by_key(&pod, |share| share.pod).is_ok(),
+                    false => shares.iter().any(|share| share.goes_through(pod)),
+                }
+            }
+            Shares::Even(_) => past.fraction_at_pod(pod, stays) > 0.0,
+        }
+    }
+    /// Whether a power or network change on a node that runs `pods`, of the workloads `hosted`, can affect the group.
+    pub(super) fn is_affected_by_host(
+        &self,
+        node: NodeId,
+        pods: &[PodId],
+        hosted: &IdSet<AppId>,
+        backends: &Backends,
+        ctx: &Ctx<'_>,
+    ) -> bool {
+        let place = match ctx.spec.groups[self.id].place {
+            Place::Outside => true,
+            Place::Pool(pool) => backends.is_in_pool(node, pool),
+            Place::App(_) => false,
+        };
+        let runs_there = matches!(ctx.spec.groups[self.id].place, Place::App(app) if hosted.contains(app));
+        place
+            || self.tier.is_some()
+            || self.manner == SimulationMode::Streams
+            || runs_there && self.clients.iter().any(|client| client.seat.node() == Some(node))
+            || hosted.contains(self.app)
+                && pods
+                    .iter()
+                    .any(|pod| self.uses_workload(backends.workload_of(*pod)) && self.is_affected_by_pod(*pod))
+    }
+}

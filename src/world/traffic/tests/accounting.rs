@@ -1,0 +1,124 @@
+//! Property test: every request is accounted for after any sequence of events.
+
+use proptest::prelude::*;
+
+use super::harness::{Harness, set_on_sigterm, set_rate, spec_with_one_group};
+use crate::base::{Ratio, Span, proptest_cases};
+use crate::engine::Dist;
+use crate::world::ids::AppId;
+use crate::world::spec::{Arrivals, Connections, OnSigterm, Settling, Spec};
+use crate::world::store::Endpoint;
+
+#[derive(Clone, Copy, Debug)]
+enum Action {
+    Terminate(usize),
+    Kill(usize),
+    Sandbox(usize, bool),
+    Start(usize),
+    Link(usize, bool),
+    Power(usize, bool),
+    Endpoint(usize, Endpoint),
+    Program,
+    NewPod(usize),
+}
+
+fn any_actions() -> impl Strategy<Value = Vec<(u64, Action)>> {
+    let endpoint = prop_oneof![Just(Endpoint::Absent), Just(Endpoint::Ready), Just(Endpoint::Terminating)];
+    let act = prop_oneof![
+        3 => (0..3_usize).prop_map(Action::Terminate),
+        2 => (0..3_usize).prop_map(Action::Kill),
+        2 => (0..3_usize, any::<bool>()).prop_map(|(pod, there)| Action::Sandbox(pod, there)),
+        2 => (0..3_usize).prop_map(Action::Start),
+        2 => (0..4_usize, any::<bool>()).prop_map(|(node, on)| Action::Link(node, on)),
+        1 => (0..4_usize, any::<bool>()).prop_map(|(node, on)| Action::Power(node, on)),
+        3 => (0..3_usize, endpoint).prop_map(|(pod, endpoint)| Action::Endpoint(pod, endpoint)),
+        3 => Just(Action::Program),
+        1 => (0..3_usize).prop_map(Action::NewPod),
+    ];
+    prop::collection::vec((0..1_500_u64, act), 1..30)
+}
+
+fn any_spec() -> impl Strategy<Value = Spec> {
+    let connections = prop_oneof![
+        Just(Connections::New),
+        Just(Connections::KeptAlive { pool: 7 }),
+        Just(Connections::LastUsed),
+        Just(Connections::Stream { count: 9 })
+    ];
+    let sigterm =
+        prop_oneof![Just(OnSigterm::Exit), Just(OnSigterm::CloseIdle), Just(OnSigterm::Drain), Just(OnSigterm::Ignore)];
+    let settling = prop_oneof![3 => Just(Settling::Interval), 1 => Just(Settling::PerRequest)];
+    let queue = prop_oneof![3 => Just(None), 1 => Just(Some(2_u32))];
+    let budget = prop_oneof![3 => Just(None), 1 => Just(Some(Ratio::from_ppm(100_000)))];
+    let group = (connections, settling, any::<bool>(), 0..3_u32, budget, any::<bool>());
+    (group, sigterm, queue, 1..300_u64).prop_map(|(group, sigterm, queue, per_sec)| {
+        spec_with_one_group(|spec, it| {
+            set_on_sigterm(spec, sigterm);
+            let app = &mut spec.apps[AppId(0)];
+            app.concurrency = queue;
+            app.warm_up = Span::millis(300);
+            app.latency = Dist::LogNormal { median: Span::millis(30), p99: Span::millis(900) };
+            (it.connections, it.settling, it.idempotent, it.retries, it.retry_budget) =
+                (group.0, group.1, group.2, group.3, group.4);
+            it.arrivals = if group.5 { Arrivals::Constant } else { Arrivals::Poisson };
+            it.retry_backoff = Span::millis(50);
+            set_rate(it, per_sec);
+        })
+    })
+}
+
+fn apply_action(scene: &mut Harness, now: u64, act: Action) {
+    let node = |scene: &Harness, i: usize| if i == 3 { scene.client } else { scene.workers[i] };
+    match act {
+        Action::Terminate(i) => {
+            let pod = scene.pods[i];
+            scene.act_at(now, |traffic, ctx| traffic.sigterm(pod, ctx));
+        }
+        Action::Kill(i) => {
+            let pod = scene.pods[i];
+            scene.act_at(now, |traffic, ctx| traffic.sigkill(pod, ctx));
+        }
+        Action::Sandbox(i, there) => {
+            let pod = scene.pods[i];
+            scene.act_at(now, |traffic, ctx| traffic.sandbox(pod, there, ctx));
+        }
+        Action::Start(i) => {
+            let pod = scene.pods[i];
+            scene.act_at(now, |traffic, ctx| {
+                traffic.sigkill(pod, ctx);
+                traffic.sandbox(pod, true, ctx);
+                traffic.container_started(pod, ctx);
+            });
+        }
+        Action::Link(i, on) => scene.set_network_link(node(scene, i), on, now),
+        Action::Power(i, on) => scene.set_power(node(scene, i), on, now),
+        Action::Endpoint(i, endpoint) => scene.set_endpoint(scene.pods[i], endpoint),
+        Action::Program => scene.sync_client_rules(now),
+        Action::NewPod(i) => scene.pods[i] = scene.add_ready_pod(i, now),
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig {
+        cases: proptest_cases(96), failure_persistence: None, ..ProptestConfig::default()
+    })]
+
+    /// `Harness` also checks that every ledger is balanced after each step.
+    #[test]
+    fn every_request_is_accounted_for_after_any_sequence_of_events(
+        spec in any_spec(), acts in any_actions(), seed in any::<u64>()
+    ) {
+        let mut scene = Harness::new(spec, seed, 3);
+        let mut now = 0;
+        for (gap, act) in acts {
+            now += gap;
+            apply_action(&mut scene, now, act);
+        }
+        let ledger = scene.finish(now + 5_000);
+        prop_assert!(ledger.is_balanced(), "{ledger:?}");
+        prop_assert!(ledger.attempts >= ledger.sent);
+        prop_assert!(ledger.expected_lost >= 0.0 && ledger.expected_lost.is_finite());
+        prop_assert!(ledger.expected_lost == 0.0 || !ledger.exposed.is_zero(), "{ledger:?}");
+        prop_assert!(ledger.lost_in_all() == 0 || ledger.expected_lost > 0.0, "{ledger:?}");
+    }
+}

@@ -1,0 +1,112 @@
+//! Tests of black holes, the stale conntrack entries that they leave, and streams.
+
+use super::harness::{Harness, set_on_sigterm, set_rate, spec_with_one_group, use_keep_alive};
+use crate::base::Span;
+use crate::world::ids::GroupId;
+use crate::world::messages::fact::Loss;
+use crate::world::spec::{Connections, OnSigterm};
+use crate::world::store::Endpoint;
+
+/// Cuts a worker's network link at 10 s and removes its pod from the client's rules 38 s later.
+fn cut_link(scene: &mut Harness) {
+    let (pod, node) = (scene.pods[0], scene.workers[0]);
+    scene.set_network_link(node, false, 10_000);
+    scene.set_endpoint(pod, Endpoint::Absent);
+    scene.sync_client_rules(48_000);
+}
+
+fn lost_so_far(scene: &mut Harness, millis: u64) -> (u64, u64) {
+    // A rate-change event forces the requests to be settled without changing anything else.
+    scene.run_until(millis);
+    let group = crate::world::traffic::TrafficEvent::RateTurns { group: GroupId(0) };
+    scene.act_at(millis, |traffic, ctx| traffic.step(group, ctx));
+    let ledger = &scene.traffic.ledgers()[GroupId(0)];
+    (ledger.lost_in_all(), ledger.sent)
+}
+
+#[test]
+fn stale_conntrack_entries_fail_a_tenth_of_new_connections_after_a_black_hole() {
+    // Reproduces a measurement with a cut link: 100 new connections per second, a third of them black-holed for 38 s.
+    // From 40 s to 70 s after the cut, 7 to 13% of all connections failed.
+    let mut scene = Harness::new(spec_with_one_group(|_, _| {}), 5, 3);
+    cut_link(&mut scene);
+    let before = lost_so_far(&mut scene, 50_000);
+    let after = lost_so_far(&mut scene, 80_000);
+    let share = (after.0 - before.0) as f64 / (after.1 - before.1) as f64;
+    assert!((0.07..=0.13).contains(&share), "{share}");
+    // The client cycles through its source ports in 31.4 s. Entries are hit for the third and last time 94 s after
+    // their creation, which ends the time at risk.
+    let ended = lost_so_far(&mut scene, 168_001).0;
+    let ledger = scene.finish(300_000);
+    assert_eq!(ledger.lost_in_all(), ended);
+    assert_eq!(ledger.lost_in_all(), ledger.lost_by(Loss::BlackHole));
+    assert!(ledger.exposed > Span::secs(132) && ledger.exposed < Span::millis(132_200), "{}", ledger.exposed);
+}
+
+#[test]
+fn each_black_holed_keep_alive_connection_loses_one_request() {
+    let spec = spec_with_one_group(|_, group| {
+        use_keep_alive(group, true);
+        set_rate(group, 1_000);
+    });
+    let mut scene = Harness::new(spec, 5, 3);
+    let (pod, node) = (scene.pods[0], scene.workers[0]);
+    scene.set_endpoint(pod, Endpoint::Absent);
+    scene.sync_client_rules(9_000);
+    scene.set_network_link(node, false, 10_000);
+    let ledger = scene.finish(60_000);
+    // At most the 20 pooled connections, plus a few in-flight requests.
+    let lost = ledger.lost_by(Loss::BlackHole);
+    assert!((1..=20 + 15).contains(&lost), "{lost}");
+    assert_eq!(ledger.lost_in_all(), lost);
+}
+
+#[test]
+fn restoring_the_network_link_ends_the_losses() {
+    let mut scene = Harness::new(spec_with_one_group(|_, _| {}), 5, 3);
+    let node = scene.workers[0];
+    scene.set_network_link(node, false, 10_000);
+    scene.set_network_link(node, true, 20_000);
+    let lost = lost_so_far(&mut scene, 20_001).0;
+    assert!(lost > 200, "{lost}");
+    let ledger = scene.finish(100_000);
+    assert_eq!(ledger.lost_in_all(), lost);
+}
+
+#[test]
+fn a_disconnected_client_loses_all_requests_and_a_powered_off_one_sends_none() {
+    let mut scene = Harness::new(spec_with_one_group(|_, _| {}), 5, 3);
+    let client = scene.client;
+    scene.set_network_link(client, false, 10_000);
+    let unlinked = lost_so_far(&mut scene, 20_000);
+    scene.set_power(client, false, 20_000);
+    let ledger = scene.finish(30_000);
+    assert!(unlinked.0 > 850, "{unlinked:?}");
+    assert_eq!(ledger.sent, unlinked.1);
+    assert_eq!(ledger.longest_outage, Span::secs(10));
+}
+
+#[test]
+fn streams_are_dropped_by_an_exit_but_reconnect_after_a_graceful_drain() {
+    let run = |on_sigterm| {
+        let spec = spec_with_one_group(|spec, group| {
+            set_on_sigterm(spec, on_sigterm);
+            group.connections = Connections::Stream { count: 40 };
+        });
+        let mut scene = Harness::new(spec, 9, 4);
+        scene.delete_first_pod(100);
+        let pod = scene.pods[0];
+        scene.act_at(40_000, |traffic, ctx| traffic.sigkill(pod, ctx));
+        scene.finish(60_000)
+    };
+    let exit = run(OnSigterm::Exit);
+    assert!((1..=25).contains(&exit.lost_by(Loss::StreamDropped)), "{exit:?}");
+    assert_eq!((exit.in_flight, exit.sent), (40, 40 + exit.lost_in_all()));
+    assert!(!exit.exposed.is_zero());
+    let drain = run(OnSigterm::Drain);
+    assert_eq!((drain.in_flight, drain.lost_in_all()), (40, 0));
+    assert!(drain.ok > 0);
+    // Go's Shutdown does not end streams: SIGKILL does.
+    let close = run(OnSigterm::CloseIdle);
+    assert!(close.lost_by(Loss::StreamDropped) > 0);
+}

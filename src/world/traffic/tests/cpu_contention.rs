@@ -1,0 +1,107 @@
+//! Tests of hosts that share CPUs: how container runtime activity affects requests.
+
+use super::harness::{Harness, at_ms, set_on_sigterm, set_rate, spec_with_one_group};
+use crate::base::Span;
+use crate::engine::Dist;
+use crate::world::ids::AppId;
+use crate::world::messages::fact::Loss;
+use crate::world::spec::{Arrivals, Connections, GroupSpec, OnSigterm, Spec};
+use crate::world::store::Endpoint;
+use crate::world::testkit::fixed_ms;
+
+const SEEDS: u64 = 400;
+
+/// Builds a spec with 200 evenly spaced requests per second that take 5 ms each, or `busy` under CPU contention.
+fn contention_spec(busy: Option<Dist>, change: impl FnOnce(&mut Spec, &mut GroupSpec)) -> Spec {
+    spec_with_one_group(|spec, group| {
+        set_on_sigterm(spec, OnSigterm::Exit);
+        let app = &mut spec.apps[AppId(0)];
+        (app.latency, app.latency_busy, app.reaction) = (fixed_ms(5), busy, fixed_ms(0));
+        (group.arrivals, group.idempotent) = (Arrivals::Constant, false);
+        set_rate(group, 200);
+        change(spec, group);
+    })
+}
+
+/// Returns the mean numbers of reset and refused requests when one of four pods exits at 10 s. CPUs are contended from
+/// `lead` ms before the exit until 10.4 s, and the client's rules are updated after 50 ms.
+fn mean_losses(spec: &Spec, lead: u64) -> (f64, f64) {
+    let (mut cut, mut refused) = (0, 0);
+    for seed in 0..SEEDS {
+        let mut scene = Harness::new(spec.clone(), seed, 4);
+        if lead > 0 {
+            scene.act_at(10_000 - lead, |traffic, ctx| traffic.processors_work(at_ms(10_400), ctx));
+        }
+        scene.delete_first_pod(50);
+        let ledger = scene.finish(12_000);
+        cut += ledger.lost_by(Loss::Reset);
+        refused += ledger.lost_by(Loss::Refused);
+    }
+    (cut as f64 / SEEDS as f64, refused as f64 / SEEDS as f64)
+}
+
+#[test]
+fn an_exit_resets_more_requests_the_longer_cpus_have_been_contended() {
+    // The pod gets 50 requests per second. Those in flight were sent in the last 5 ms (no contention), 30 ms (the lead
+    // time) or 50 ms (the contended service time).
+    let busy = contention_spec(Some(fixed_ms(50)), |_, _| {});
+    for (lead, expected) in [(0, 0.25), (30, 1.5), (200, 2.5)] {
+        let (cut, _) = mean_losses(&busy, lead);
+        assert!((cut - expected).abs() < 0.25, "{lead} ms before: {cut}, expected {expected}");
+    }
+}
+
+#[test]
+fn a_pool_that_grows_for_slow_requests_hits_the_dead_pod_more_often() {
+    let kept = |busy| contention_spec(busy, |_, group| group.connections = Connections::LastUsed);
+    let (calm, busy) = (mean_losses(&kept(None), 100), mean_losses(&kept(Some(fixed_ms(50))), 100));
+    assert!(calm.0 < 1.0 && calm.1 < 0.5, "{calm:?}");
+    assert!(busy.0 > 1.8 && busy.1 > 3.0 * calm.1 && busy.1 > 0.5, "{busy:?} against {calm:?}");
+}
+
+#[test]
+fn a_workload_on_dedicated_cpus_is_unaffected_by_contention() {
+    let spec = contention_spec(None, |_, _| {});
+    let run = |works: bool| {
+        let mut scene = Harness::new(spec.clone(), 3, 4);
+        if works {
+            scene.act_at(9_000, |traffic, ctx| traffic.processors_work(at_ms(11_000), ctx));
+        }
+        scene.delete_first_pod(400);
+        scene.finish(12_000)
+    };
+    assert_eq!(run(false), run(true));
+}
+
+#[test]
+fn cpu_contention_ends_with_the_last_overlapping_busy_period() {
+    let mut scene = Harness::new(contention_spec(Some(fixed_ms(50)), |_, _| {}), 1, 4);
+    scene.act_at(1_000, |traffic, ctx| traffic.processors_work(at_ms(2_000), ctx));
+    scene.act_at(1_500, |traffic, ctx| traffic.processors_work(at_ms(1_800), ctx));
+    scene.act_at(1_900, |traffic, ctx| traffic.processors_work(at_ms(2_500), ctx));
+    scene.run_until(2_499);
+    assert!(scene.traffic.is_cpu_contended());
+    scene.run_until(2_500);
+    assert!(!scene.traffic.is_cpu_contended());
+    assert_eq!(scene.steps, 2, "the one that came to nothing costs no event");
+}
+
+#[test]
+fn a_graceful_exit_waits_for_the_slow_requests() {
+    let spec = contention_spec(Some(fixed_ms(80)), |spec, _| set_on_sigterm(spec, OnSigterm::CloseIdle));
+    let exit = |works: bool| {
+        let mut scene = Harness::new(spec.clone(), 5, 4);
+        if works {
+            scene.act_at(9_800, |traffic, ctx| traffic.processors_work(at_ms(11_000), ctx));
+        }
+        let pod = scene.pods[0];
+        scene.set_endpoint(pod, Endpoint::Absent);
+        scene.act_at(10_000, |traffic, ctx| traffic.sigterm(pod, ctx));
+        while scene.traffic.serving(pod) == crate::world::tables::serving::Serving::Closing || scene.steps == 0 {
+            let next = scene.fake.now + Span::millis(1);
+            scene.run_until(next.nanos() / 1_000_000);
+        }
+        scene.fake.now.since(at_ms(10_000))
+    };
+    assert!(exit(false) <= Span::millis(6) && exit(true) > Span::millis(40));
+}

@@ -1,0 +1,187 @@
+//! Test fixture: a fake cluster with pods, one client node and the traffic model. Tests stand in for all other
+//! components.
+
+use crate::base::{IdVec, Name, Rate, Span, Time};
+use crate::world::ids::{AppId, GroupId, NodeId, PodId, PoolId, SetId};
+use crate::world::messages::effects::{Ctx, Notice};
+use crate::world::messages::event::Event;
+use crate::world::messages::fact::Fact;
+use crate::world::spec::{Connections, GroupSpec, OnSigterm, Spec};
+use crate::world::store::{Change, Endpoint, NodeObject, Phase, Revision};
+use crate::world::testkit::{FakeCluster, small_spec};
+use crate::world::traffic::{Ledger, Traffic};
+
+pub(super) struct Harness {
+    pub(super) fake: FakeCluster,
+    pub(super) traffic: Traffic,
+    pub(super) pods: Vec<PodId>,
+    pub(super) workers: Vec<NodeId>,
+    pub(super) client: NodeId,
+    pub(super) facts: Vec<Fact>,
+    pub(super) notices: Vec<Notice>,
+    pub(super) steps: u64,
+}
+
+/// Returns the small test spec with one client group that opens 100 new connections per second, modified by `change`.
+pub(super) fn spec_with_one_group(change: impl FnOnce(&mut Spec, &mut GroupSpec)) -> Spec {
+    let mut spec = small_spec();
+    let mut group = spec.groups[GroupId(0)].clone();
+    change(&mut spec, &mut group);
+    spec.groups = IdVec::new();
+    spec.groups.push(group);
+    spec
+}
+
+pub(super) fn use_keep_alive(group: &mut GroupSpec, idempotent: bool) {
+    group.connections = Connections::KeptAlive { pool: 20 };
+    group.idempotent = idempotent;
+}
+
+pub(super) fn set_on_sigterm(spec: &mut Spec, on_sigterm: OnSigterm) {
+    spec.apps.iter_mut().for_each(|app| app.on_sigterm = on_sigterm);
+}
+
+pub(super) fn set_rate(group: &mut GroupSpec, per_sec: u64) {
+    group.rate = Rate::per_sec(per_sec);
+}
+
+pub(super) fn at_ms(millis: u64) -> Time {
+    Time::ZERO + Span::millis(millis)
+}
+
+impl Harness {
+    /// Creates `replicas` ready pods, one per worker, and a client node whose rules include all of them.
+    pub(super) fn new(spec: Spec, seed: u64, replicas: usize) -> Harness {
+        let mut fake = FakeCluster::new(spec, seed);
+        let mut nodes: Vec<NodeId> = (0..=replicas).map(|_| add_node(&mut fake)).collect();
+        let mut pods = Vec::new();
+        for node in &nodes[..replicas] {
+            pods.push(add_pod(&mut fake, SetId(0), *node));
+        }
+        let ready = pods.iter().map(|pod| (*pod, Endpoint::Ready)).collect();
+        apply(&mut fake, &Change::Endpoints { app: AppId(0), pods: ready });
+        for node in nodes.clone() {
+            fake.rules.set(node, fake.store.revision());
+        }
+        let traffic = Traffic::begin(&mut fake.ctx());
+        let client = nodes.pop().expect("the client's node is the last");
+        let (facts, notices) = (Vec::new(), Vec::new());
+        let mut scene = Harness { fake, traffic, pods, workers: nodes, client, facts, notices, steps: 0 };
+        let workers = scene.workers.clone();
+        scene.act_at(0, |traffic, ctx| {
+            for (slot, node) in workers.into_iter().enumerate() {
+                traffic.name_node(node, Name::new("workers").part(slot as u64), Some(PoolId(0)), ctx);
+            }
+            traffic.name_node(client, Name::new("clients").part(0), Some(PoolId(1)), ctx);
+        });
+        scene
+    }
+    pub(super) fn act_at(&mut self, millis: u64, act: impl FnOnce(&mut Traffic, &mut Ctx<'_>)) {
+        self.run_until(millis);
+        act(&mut self.traffic, &mut self.fake.ctx());
+        self.flush_effects();
+    }
+    fn flush_effects(&mut self) {
+        let notices = std::mem::take(&mut self.fake.out.notices);
+        for notice in &notices {
+            if let Notice::Serves(pod, serving) = *notice {
+                self.fake.serving.set(pod, serving);
+                assert_eq!(self.traffic.serving(pod), serving);
+            }
+        }
+        self.notices.extend(notices);
+        self.facts.append(&mut self.fake.out.facts);
+        for ledger in self.traffic.ledgers().iter() {
+            assert!(ledger.is_balanced(), "{ledger:?}");
+        }
+    }
+    /// Processes all events up to `millis`.
+    pub(super) fn run_until(&mut self, millis: u64) {
+        while self.fake.out.queue.next_time().is_some_and(|next| next <= at_ms(millis)) {
+            let popped = self.fake.out.queue.pop().expect("there is a next one");
+            self.fake.now = popped.at;
+            let Event::Traffic(event) = popped.event else { panic!("only traffic is on this fake") };
+            self.traffic.step(event, &mut self.fake.ctx());
+            self.steps += 1;
+            self.flush_effects();
+        }
+        self.fake.now = at_ms(millis);
+    }
+    pub(super) fn set_endpoint(&mut self, pod: PodId, endpoint: Endpoint) {
+        apply(&mut self.fake, &Change::Endpoints { app: AppId(0), pods: vec![(pod, endpoint)] });
+    }
+    /// Syncs the client node's rules with the EndpointSlices at `millis`.
+    pub(super) fn sync_client_rules(&mut self, millis: u64) {
+        self.sync_node_rules(self.client, millis);
+    }
+    pub(super) fn sync_node_rules(&mut self, node: NodeId, millis: u64) {
+        self.run_until(millis);
+        let (from, to) = (self.fake.rules.revision(node), self.fake.store.revision());
+        self.fake.rules.set(node, to);
+        self.act_at(millis, |traffic, ctx| traffic.rules_changed(node, from, to, ctx));
+    }
+    /// Adds a pod that is a ready endpoint but is not yet in any node's rules.
+    pub(super) fn add_ready_pod(&mut self, worker: usize, millis: u64) -> PodId {
+        self.run_until(millis);
+        let pod = self.start_pod(SetId(0), worker, millis);
+        self.set_endpoint(pod, Endpoint::Ready);
+        pod
+    }
+    /// Creates a pod of the ReplicaSet on a worker and starts its container.
+    pub(super) fn start_pod(&mut self, set: SetId, worker: usize, millis: u64) -> PodId {
+        self.run_until(millis);
+        let pod = add_pod(&mut self.fake, set, self.workers[worker]);
+        self.act_at(millis, |traffic, ctx| {
+            traffic.sandbox(pod, true, ctx);
+            traffic.container_started(pod, ctx);
+        });
+        pod
+    }
+    /// Cuts or restores a node's network link.
+    pub(super) fn set_network_link(&mut self, node: NodeId, linked: bool, millis: u64) {
+        self.run_until(millis);
+        self.fake.net.host_mut(node).linked = linked;
+        self.act_at(millis, |traffic, ctx| traffic.host_changed(node, ctx));
+    }
+    pub(super) fn set_power(&mut self, node: NodeId, powered: bool, millis: u64) {
+        self.run_until(millis);
+        self.fake.net.host_mut(node).powered = powered;
+        self.act_at(millis, |traffic, ctx| traffic.host_changed(node, ctx));
+    }
+    pub(super) fn finish(&mut self, millis: u64) -> Ledger {
+        self.act_at(millis, |traffic, ctx| traffic.finish(ctx));
+        self.traffic.ledgers()[GroupId(0)].clone()
+    }
+    /// Deletes the first pod at 10 s without a preStop hook. SIGTERM is immediate, the sandbox is removed 200 ms after
+    /// the exit, and the client's rules are updated after `lag` ms.
+    pub(super) fn delete_first_pod(&mut self, lag: u64) {
+        let pod = self.pods[0];
+        self.set_endpoint(pod, Endpoint::Absent);
+        self.act_at(10_000, |traffic, ctx| traffic.sigterm(pod, ctx));
+        if lag > 205 {
+            self.act_at(10_205, |traffic, ctx| traffic.sandbox(pod, false, ctx));
+        }
+        self.sync_client_rules(10_000 + lag);
+    }
+}
+
+fn add_node(fake: &mut FakeCluster) -> NodeId {
+    let node = fake.net.add(true);
+    assert_eq!(fake.rules.add(), node);
+    assert_eq!(fake.store.add_machine(NodeObject::unregistered()), node);
+    assert_eq!(fake.rules.revision(node), Revision(0));
+    node
+}
+
+fn add_pod(fake: &mut FakeCluster, set: SetId, node: NodeId) -> PodId {
+    let before = fake.store.pods().len();
+    apply(fake, &Change::CreatePod { set });
+    let pod = PodId(before as u32);
+    apply(fake, &Change::Bind { pod, node });
+    apply(fake, &Change::PodStatus { pod, phase: Phase::Running, ready: true });
+    pod
+}
+
+pub(super) fn apply(fake: &mut FakeCluster, change: &Change) {
+    fake.store.apply(change, fake.now).expect("the fake asks only for what is allowed");
+}

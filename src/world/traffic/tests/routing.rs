@@ -1,0 +1,144 @@
+//! Tests of client locations, kube-proxy rules and load balancer targets.
+
+use super::harness::{Harness, apply, spec_with_one_group, use_keep_alive};
+use crate::base::{Span, Version};
+use crate::world::ids::{AppId, SetId};
+use crate::world::messages::fact::Loss;
+use crate::world::spec::{Arrivals, ExternalPolicy, OnDown, Place, ServiceBalancerSpec};
+use crate::world::store::{Change, Endpoint};
+use crate::world::tables::targets::Target;
+use crate::world::testkit::fixed_ms;
+
+fn load_balancer_spec(policy: ExternalPolicy) -> ServiceBalancerSpec {
+    ServiceBalancerSpec {
+        policy,
+        interval: Span::secs(10),
+        timeout: Span::secs(5),
+        unhealthy: 2,
+        healthy: 2,
+        propagation: fixed_ms(0),
+        deregistration: fixed_ms(0),
+        registration: fixed_ms(0),
+        to_pods: false,
+        next_tries: 0,
+        connect_timeout: Span::millis(1_500),
+        fail_open: false,
+        per_request: false,
+        draining: None,
+        on_down: OnDown::Keep,
+        readiness_gate: false,
+    }
+}
+
+fn with_external_clients(policy: ExternalPolicy) -> Harness {
+    let spec = spec_with_one_group(|spec, group| {
+        group.place = Place::Outside;
+        group.arrivals = Arrivals::Constant;
+        spec.apps[AppId(0)].balancer = Some(load_balancer_spec(policy));
+    });
+    Harness::new(spec, 2, 2)
+}
+
+fn set_targets(scene: &mut Harness, millis: u64, targets: Vec<Target>) {
+    scene.run_until(millis);
+    *scene.fake.targets.of_mut(AppId(0)) = targets;
+    scene.act_at(millis, |traffic, ctx| traffic.targets_changed(AppId(0), ctx));
+}
+
+#[test]
+fn a_service_without_endpoints_refuses_at_once() {
+    let spec = spec_with_one_group(|_, group| group.arrivals = Arrivals::Constant);
+    let mut scene = Harness::new(spec, 2, 2);
+    for pod in scene.pods.clone() {
+        scene.set_endpoint(pod, Endpoint::Absent);
+    }
+    scene.sync_client_rules(10_000);
+    scene.set_endpoint(scene.pods[0], Endpoint::Ready);
+    scene.sync_client_rules(12_000);
+    let ledger = scene.finish(20_000);
+    assert_eq!(ledger.lost_by(Loss::NoEndpoint), 200);
+    // The 4 to 12 ms between the filter and nat commits lose up to two more requests.
+    assert!(ledger.lost_in_all() <= 202 && ledger.lost_by(Loss::BlackHole) + 200 == ledger.lost_in_all());
+    assert_eq!(ledger.exposed, ledger.longest_outage);
+    assert!((4..=12).contains(&(ledger.exposed - Span::secs(2)).as_nanos().div_ceil(1_000_000)), "{}", ledger.exposed);
+    assert!((ledger.expected_lost - ledger.exposed.as_secs_f64() * 100.0).abs() < 1e-6);
+}
+
+#[test]
+fn only_newer_kube_proxies_fall_back_to_terminating_endpoints() {
+    let lost = |version| {
+        let mut scene = Harness::new(spec_with_one_group(|_, _| {}), 2, 1);
+        let client = scene.client;
+        apply(&mut scene.fake, &Change::RegisterNode { node: client, version });
+        scene.set_endpoint(scene.pods[0], Endpoint::Terminating);
+        scene.sync_client_rules(10_000);
+        scene.finish(20_000).lost_by(Loss::NoEndpoint)
+    };
+    assert_eq!(lost(Version::new(1, 26, 0)), 0);
+    assert!(lost(Version::new(1, 25, 16)) > 800);
+}
+
+#[test]
+fn a_load_balancer_without_targets_loses_every_request() {
+    let mut scene = with_external_clients(ExternalPolicy::Cluster);
+    let node = scene.workers[0];
+    set_targets(&mut scene, 5_000, vec![Target::Node(node)]);
+    let ledger = scene.finish(10_000);
+    assert_eq!((ledger.lost_in_all(), ledger.lost_by(Loss::NoTarget)), (500, 500));
+}
+
+#[test]
+fn a_node_without_a_local_pod_drops_requests_under_the_local_policy() {
+    let lost = |policy| {
+        let mut scene = with_external_clients(policy);
+        let (bare, node) = (scene.client, scene.workers[0]);
+        set_targets(&mut scene, 0, vec![Target::Node(bare), Target::Node(node)]);
+        scene.finish(10_000).lost_by(Loss::BlackHole)
+    };
+    assert_eq!(lost(ExternalPolicy::Cluster), 0);
+    // Expect half of the 1000 requests, within five standard deviations.
+    assert!(lost(ExternalPolicy::Local).abs_diff(500) < 80);
+}
+
+#[test]
+fn a_pod_target_needs_no_kube_proxy_rules() {
+    let mut scene = with_external_clients(ExternalPolicy::Cluster);
+    let pod = scene.pods[1];
+    set_targets(&mut scene, 0, vec![Target::Pod(pod)]);
+    for pod in scene.pods.clone() {
+        scene.set_endpoint(pod, Endpoint::Absent);
+    }
+    scene.sync_client_rules(5_000);
+    assert_eq!(scene.finish(10_000).lost_in_all(), 0);
+}
+
+#[test]
+fn an_unreachable_target_node_black_holes_its_share_of_requests() {
+    let mut scene = with_external_clients(ExternalPolicy::Cluster);
+    let (bare, node) = (scene.client, scene.workers[0]);
+    set_targets(&mut scene, 0, vec![Target::Node(bare), Target::Node(node)]);
+    scene.set_network_link(bare, false, 10_000);
+    let ledger = scene.finish(20_000);
+    assert!(ledger.lost_by(Loss::BlackHole).abs_diff(500) < 80, "{ledger:?}");
+    assert_eq!(ledger.lost_in_all(), ledger.lost_by(Loss::BlackHole));
+}
+
+#[test]
+fn in_cluster_clients_start_and_stop_with_their_pods() {
+    let mut spec = spec_with_one_group(|_, group| {
+        group.place = Place::App(AppId(1));
+        group.arrivals = Arrivals::Constant;
+        use_keep_alive(group, true);
+    });
+    let mut front = spec.apps[AppId(0)].clone();
+    front.name = "front".to_owned();
+    spec.apps.push(front);
+    let mut scene = Harness::new(spec, 2, 2);
+    // The client pod listens from 10.5 s and is killed at 20.5 s. No requests are sent outside that period.
+    let front = scene.start_pod(SetId(1), 0, 10_000);
+    scene.act_at(20_500, |traffic, ctx| traffic.sigkill(front, ctx));
+    let ledger = scene.finish(40_000);
+    assert_eq!((ledger.sent, ledger.lost_in_all()), (1_000, 0));
+    // Requests sent in the last 5.5 ms before the kill are abandoned.
+    assert!(ledger.abandoned <= 3 && ledger.in_flight == 0, "{ledger:?}");
+}

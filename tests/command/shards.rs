@@ -1,0 +1,187 @@
+//! `--shard` and `merge`: merged shards give the same bytes as a single process, or a clear error.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::process::Output;
+
+use crate::common;
+
+/// A scenario without a `name` key, so it is named after its file.
+const PLAN: &str = r#"schema = 1
+[cluster]
+version = { from = "1.14.10", to = "1.15.7" }
+[cluster.control_plane]
+replicas = 3
+zones = 3
+[strategy]
+name = "kops-1.15"
+"#;
+
+const COMPARE: &str = "compare plan.toml --set cluster.control_plane.zones=1 --vary cluster.control_plane.replicas=3,5 \
+                       --seeds 70";
+const PROVE: &str = "prove plan.toml --laws etcd-quorum --faults 0 --bound 0.1 --seeds 50";
+
+/// A temporary directory that contains `plan.toml`.
+fn temp_workspace() -> tempfile::TempDir {
+    let home = tempfile::tempdir().expect("there is room");
+    std::fs::write(home.path().join("plan.toml"), PLAN).expect("there is room");
+    home
+}
+
+fn run_in(home: &Path, words: &str) -> Output {
+    common::rollproof().args(words.split_whitespace()).current_dir(home).output().expect("it starts")
+}
+
+/// Asserts that the command exits 2 with a help line, and returns its stderr.
+fn expect_rejected(home: &Path, words: &str) -> String {
+    let ended = run_in(home, words);
+    let said = String::from_utf8_lossy(&ended.stderr).into_owned();
+    assert_eq!((ended.status.code(), ended.stdout.len()), (Some(2), 0), "{words}: {said}");
+    assert!(said.contains("  help: "), "{said}");
+    said
+}
+
+fn expect_success(home: &Path, words: &str) -> String {
+    let ended = run_in(home, words);
+    let said = String::from_utf8_lossy(&ended.stderr).into_owned();
+    assert_eq!(ended.status.code(), Some(0), "{words}: {said}");
+    said
+}
+
+/// The contents of all files under a folder, by relative path.
+fn read_tree(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let mut found = BTreeMap::new();
+    for entry in std::fs::read_dir(folder).expect("it is there").flatten() {
+        let (path, name) = (entry.path(), PathBuf::from(entry.file_name()));
+        if path.is_dir() {
+            found.extend(read_tree(&path).into_iter().map(|(inside, bytes)| (name.join(inside), bytes)));
+        } else {
+            found.insert(name, std::fs::read(&path).expect("it can be read"));
+        }
+    }
+    found
+}
+
+/// The output folder of the shard with this number.
+fn shard_folder(home: &Path, out: &str, number: u32) -> PathBuf {
+    let inside = std::fs::read_dir(home.join(out).join("plan")).expect("it is there").flatten();
+    let named = |path: &PathBuf| path.to_string_lossy().contains(&format!("-part-{number}-of-"));
+    inside.map(|entry| entry.path()).find(named).expect("the part is there")
+}
+
+/// Asserts that three merged shards equal an unsharded run. The second shard is created with the command that `merge`
+/// suggests when it is missing.
+fn assert_merge_equals_unsharded(words: &str) {
+    let home = temp_workspace();
+    let home = home.path();
+    for number in [1, 3] {
+        expect_success(home, &format!("{words} --shard {number}/3 --out parts"));
+    }
+    let said = expect_rejected(home, "merge parts --out joined");
+    assert!(said.contains("missing shards (of 3 in total): 2"), "{said}");
+    let (_, command) = said.split_once("`rollproof ").expect("it says how to make it");
+    expect_success(home, &command.replace("\\\n", "").replace('`', ""));
+    // `merge` must need only the shards, not the scenario file.
+    std::fs::rename(home.join("plan.toml"), home.join("gone")).expect("it can be moved");
+    let joined = run_in(home, "merge parts --out joined");
+    std::fs::rename(home.join("gone"), home.join("plan.toml")).expect("it can be moved");
+    let whole = run_in(home, &format!("{words} --out whole"));
+    assert_eq!((joined.status.code(), joined.stdout.len()), (whole.status.code(), whole.stdout.len()));
+    let paths = |bytes: &[u8], out: &str| String::from_utf8_lossy(bytes).replace(out, "OUT");
+    assert_eq!(paths(&joined.stdout, "joined"), paths(&whole.stdout, "whole"));
+    let [joined, whole] = ["joined", "whole"].map(|out| read_tree(&home.join(out)));
+    assert_eq!(joined.keys().collect::<Vec<_>>(), whole.keys().collect::<Vec<_>>());
+    assert!(whole.len() > 4);
+    for (path, bytes) in &whole {
+        assert_eq!(paths(&joined[path], "joined"), paths(bytes, "whole"), "{}", path.display());
+    }
+}
+
+#[test]
+fn merged_comparison_shards_equal_an_unsharded_run() {
+    assert_merge_equals_unsharded(COMPARE);
+}
+
+#[test]
+fn merged_proof_shards_of_an_unnamed_scenario_equal_an_unsharded_run() {
+    assert_merge_equals_unsharded(PROVE);
+}
+
+#[test]
+fn killed_shard_counts_as_missing_and_resumes() {
+    let home = temp_workspace();
+    let home = home.path();
+    let words = format!("{COMPARE} --shard 1/1 --out parts");
+    expect_success(home, &words);
+    let folder = shard_folder(home, "parts", 1);
+    let whole = read_tree(&folder);
+    // Imitate a killed process: no `part.json`, and a journal that ends in the middle of a line.
+    std::fs::remove_file(folder.join("part.json")).expect("it is there");
+    let state = folder.join("state.jsonl");
+    std::fs::write(&state, &whole[Path::new("state.jsonl")][..5000]).expect("it can be cut");
+    assert!(expect_rejected(home, "merge parts").contains("no completed shard found"));
+    let said = expect_success(home, &words);
+    assert!(said.contains("resuming an earlier comparison"), "{said}");
+    assert_eq!(read_tree(&folder), whole);
+}
+
+#[test]
+fn mismatched_shards_are_rejected_with_their_paths_and_the_difference() {
+    let home = temp_workspace();
+    let home = home.path();
+    expect_success(home, &format!("{COMPARE} --shard 1/2 --out one"));
+    expect_success(home, &format!("{COMPARE} --confidence 0.9 --shard 2/2 --out confidence"));
+    expect_success(home, &format!("{COMPARE} --shard 2/3 --out thirds"));
+    expect_success(home, &format!("{PROVE} --shard 2/2 --out proof"));
+    let differ = [
+        ("confidence", "the shards were run with different inputs: confidence"),
+        ("thirds", "the total shard counts differ (2 and 3)"),
+        ("proof", "one shard is from `prove` and the other from `compare`"),
+    ];
+    for (other, why) in differ {
+        let said = expect_rejected(home, &format!("merge one {other} --out joined"));
+        assert!(
+            said.contains("`one/plan/") && said.contains(&format!("`{other}/plan/")) && said.contains(why),
+            "{said}"
+        );
+    }
+    assert!(!home.join("joined").exists(), "nothing is written");
+}
+
+#[test]
+fn shards_of_a_newer_model_are_refused_although_they_agree_with_one_another() {
+    let home = temp_workspace();
+    let home = home.path();
+    for (words, of) in [(COMPARE, "comparison"), (PROVE, "proof")] {
+        for number in [1, 2] {
+            expect_success(home, &format!("{words} --shard {number}/2 --out {of}"));
+            let state = shard_folder(home, of, number).join("state.jsonl");
+            let text = std::fs::read_to_string(&state).expect("it is there");
+            let (before, model) = text.split_once("\"model\":\"").expect("it says which model");
+            std::fs::write(&state, format!("{before}\"model\":\"1{model}")).expect("it can be written");
+        }
+        let said = expect_rejected(home, &format!("merge {of} --out joined"));
+        assert!(
+            said.contains(
+                "created by a different version of rollproof: the shards were run with different \
+            inputs: model"
+            ),
+            "{said}"
+        );
+    }
+    assert!(!home.join("joined").exists(), "nothing is written");
+}
+
+#[test]
+fn merge_names_a_damaged_shard_file() {
+    let home = temp_workspace();
+    let home = home.path();
+    expect_success(home, &format!("{COMPARE} --shard 1/1 --out parts"));
+    let folder = shard_folder(home, "parts", 1);
+    let note = std::fs::read_to_string(folder.join("part.json")).expect("it is there");
+    std::fs::write(folder.join("part.json"), note.replace("schema = 1", "schema = 99")).expect("it can be written");
+    assert!(expect_rejected(home, "merge parts --out joined").contains("part.json"));
+    std::fs::remove_file(folder.join("state.jsonl")).expect("it is there");
+    assert!(expect_rejected(home, "merge parts --out joined").contains("state.jsonl"));
+    assert!(expect_rejected(home, "merge nowhere --out joined").contains("no completed shard found"));
+}

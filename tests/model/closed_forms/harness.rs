@@ -1,0 +1,79 @@
+//! Steps a simulated cluster event by event without an upgrade tool, and lets a test schedule its own timers.
+
+use std::sync::Arc;
+
+use rollproof::base::{Id, Time};
+use rollproof::scenario;
+use rollproof::world::cluster::{Outside, World};
+use rollproof::world::event::Event;
+use rollproof::world::fact::Fact;
+use rollproof::world::ids::FaultId;
+use rollproof::world::spec::Spec;
+
+pub struct ClusterHarness {
+    pub world: World,
+}
+
+/// The result of processing one event.
+pub enum StepResult {
+    /// The trace events that it produced.
+    Facts(Vec<Fact>),
+    /// A timer that the test scheduled, by number.
+    Alarm(usize),
+}
+
+impl ClusterHarness {
+    /// A steady-state cluster with `masters` control-plane nodes, one worker and one `web` pod. `app` holds further
+    /// TOML for that workload.
+    pub fn new(masters: u32, app: &str, change: impl FnOnce(&mut Spec), seed: u64) -> ClusterHarness {
+        let text = format!(
+            r#"
+            schema = 1
+            [cluster]
+            version = {{ from = "1.20.2", to = "1.21.14" }}
+            [cluster.control_plane]
+            replicas = {masters}
+            [[node_pool]]
+            name = "workers"
+            count = 1
+            [[node_pool]]
+            name = "clients"
+            count = 1
+            runs_apps = false
+            [app.web]
+            replicas = 1
+            {app}
+            [strategy]
+            name = "kops-1.15"
+            "#
+        );
+        let plan = scenario::parse("closed-forms.toml", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"));
+        let mut spec = Spec::clone(&plan.spec);
+        change(&mut spec);
+        ClusterHarness { world: World::begin(Arc::new(spec), seed).expect("there is room for one pod") }
+    }
+
+    /// Schedules a timer with this number.
+    pub fn schedule_timer(&mut self, at: Time, number: usize) {
+        self.world.effects().queue.push(at, Event::Fault(FaultId::from_index(number)));
+    }
+
+    /// Processes the next event. Returns `None` if there is none until `until`.
+    pub fn next(&mut self, until: Time) -> Option<StepResult> {
+        if self.world.effects().queue.next_time()? > until {
+            return None;
+        }
+        let popped = self.world.effects().queue.pop()?;
+        let outside = self.world.step(popped);
+        let _ = self.world.take_changes();
+        Some(match outside {
+            Some(Outside::Strike(number)) => StepResult::Alarm(number.index()),
+            _ => StepResult::Facts(self.take_facts()),
+        })
+    }
+
+    /// Takes the trace events produced since the last call.
+    pub fn take_facts(&mut self) -> Vec<Fact> {
+        std::mem::take(&mut self.world.effects().facts)
+    }
+}
