@@ -159,7 +159,8 @@ fn faults_and_strategies_do_not_import_their_catalogue() {
     let mut wrong = Vec::new();
     for (path, text) in sources() {
         let is_record = ["fault", "strategy"].contains(&top_level_module(&path).as_str()) && !path.ends_with("mod.rs");
-        if is_record && without_tests(&text).contains("super::catalog::") {
+        let imports = |catalogue: &str| without_tests(&text).contains(catalogue);
+        if is_record && (imports("super::catalog::") || imports("strategy::catalog::")) {
             wrong.push(path.display().to_string());
         }
     }

@@ -81,7 +81,7 @@ mod tests {
 
     use super::*;
     use crate::cli::args::ListCategory;
-    use crate::cli::catalogue;
+    use crate::cli::commands::catalogue;
 
     #[test]
     fn every_alias_resolves_to_its_own_existing_name() {

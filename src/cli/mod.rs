@@ -1,52 +1,27 @@
 //! Command-line interface: the only layer that parses arguments, writes files and uses the terminal.
 //!
-//! Results go to stdout through `terminal::Terminal`, and everything else to stderr. `exit::Exit` lists the exit
-//! codes.
+//! Results go to stdout through `Terminal`, and everything else to stderr. `Exit` lists the exit codes.
 
-mod advise;
 mod aliases;
 mod args;
-mod baseline;
-mod catalogue;
-mod check;
-mod compare;
-mod eta;
+mod commands;
 mod exit;
-mod explain;
-mod fidelity;
-mod files;
-mod import;
-mod index;
-mod init;
+mod input;
 mod interrupt;
-mod journal;
-mod lab;
-mod lab_status;
-mod manifests;
-mod manual;
-mod merge;
 mod output;
 mod panic_guard;
-mod patch;
-mod plan;
-mod progress;
-mod prove;
-mod rare;
-mod run;
-mod scenarios;
-mod shard;
-mod stages;
-mod stdin;
-mod terminal;
+mod storage;
 mod values;
-mod verify;
 
 use std::io::Write;
 use std::process::ExitCode;
 
 use args::{Args, Command, OutputFormat, ParsedArgs, UsageError};
+use commands::{
+    advise, catalogue, check, compare, explain, fidelity, import, init, lab, manual, merge, prove, rare, run, verify,
+};
 use exit::{Exit, Failure};
-use terminal::Terminal;
+use output::terminal::Terminal;
 
 /// Parses the arguments, runs the command and returns its exit code.
 pub fn main() -> ExitCode {

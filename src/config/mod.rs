@@ -5,9 +5,13 @@
 //! extracts typed values, and [`Diagnostics`] collects the errors. When a plug-in declares its settings as an
 //! [`Entry`], its reader, JSON Schema and manual are all derived from that declaration.
 
+mod cascading;
 pub mod diagnostic;
 mod encoding;
 pub mod escape;
+mod grouping;
+mod item;
+mod manual;
 pub mod nearest;
 pub mod nesting;
 pub mod overrides;
@@ -23,16 +27,9 @@ pub mod source;
 pub mod syntax;
 pub mod table;
 pub(crate) mod taint;
+#[cfg(test)]
+mod tests;
 pub mod value;
-
-#[cfg(test)]
-mod bad_inputs;
-mod cascading;
-mod grouping;
-mod item;
-mod manual;
-#[cfg(test)]
-mod properties;
 mod wildcard;
 
 pub use diagnostic::{Diagnostics, Label, Place, Problem, Severity, code};

@@ -47,9 +47,9 @@ use std::sync::atomic::Ordering;
 use serde::Serialize;
 
 use super::advise::{Advice, Came, Needed, Remains};
-use super::batch::{BatchRunner, Failed, Work, catch_failure};
+use super::explore::search::ENUMERATED_SEED;
 use super::review::{self, AssumptionReview};
-use super::search::ENUMERATED_SEED;
+use super::stored::batch::{BatchRunner, Failed, Work, catch_failure};
 use crate::base::ColdSort;
 #[cfg(feature = "cli")]
 use crate::base::Version;

@@ -8,10 +8,10 @@ use std::sync::atomic::Ordering;
 
 use serde::Serialize;
 
-use super::batch::{BatchRunner, Failed, Work, catch_failure};
-use super::drawn::to_nanos;
-use super::search::count_phrase;
-use super::weighing::poisson_pmf;
+use super::assess::weighing::poisson_pmf;
+use super::comparison::drawn::to_nanos;
+use super::explore::search::count_phrase;
+use super::stored::batch::{BatchRunner, Failed, Work, catch_failure};
 use super::{probability, progress};
 use crate::base::{Name, Span, Time};
 use crate::config::nearest;

@@ -5,18 +5,18 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
+use super::assess::cost::Ordinary;
+use super::assess::levels::Level;
+use super::assess::outage::Term;
+use super::assess::risk::Risks;
+use super::assess::violations::Violations;
+use super::assess::weighing::Weighed;
 use super::checks::Finding;
-use super::cost::Ordinary;
-use super::counterexample::Counterexample;
-use super::levels::Level;
-use super::outage::Term;
-use super::pairs::Pairs;
-use super::risk::Risks;
-use super::sampled::Sampled;
-use super::singles::{Alike, Singles};
-use super::tally::Tally;
-use super::violations::Violations;
-use super::weighing::Weighed;
+use super::explore::pairs::Pairs;
+use super::explore::sampled::Sampled;
+use super::explore::singles::{Alike, Singles};
+use super::minimize::counterexample::Counterexample;
+use super::stored::tally::Tally;
 use crate::base::{ColdSort, Span};
 use crate::sim::caveats::Caveats;
 use crate::sim::outcome::{LIMIT, ScenarioId, Verdict};
@@ -86,7 +86,7 @@ pub struct Proof {
     pub over_after: Option<u64>,
     /// The result of each batch, in order, for the proof certificate. The JSON has only the cross-check of early
     /// stopping and equivalence classes.
-    #[serde(rename = "shortcuts", serialize_with = "super::shortcuts::written")]
+    #[serde(rename = "shortcuts", serialize_with = "super::explore::shortcuts::written")]
     pub batches: Vec<(String, Tally)>,
     /// The flaws and residual risks (avoidable and unavoidable harm from faults) of each batch that found some, for a
     /// proof certificate.

@@ -98,7 +98,7 @@ pub fn versions(trace: &Trace) -> Option<(Version, Version)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::fixtures;
+    use crate::report::tests::fixtures;
 
     #[test]
     fn title_gives_scenario_strategy_versions_duration_and_result() {

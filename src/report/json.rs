@@ -77,7 +77,7 @@ fn format_float(value: f64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::fixtures;
+    use crate::report::tests::fixtures;
 
     #[test]
     fn floats_have_one_to_six_decimals() {

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use super::apis;
-use super::app::ParsedApp;
-use super::cluster::ClusterLocations;
-use super::managed::Hosting;
-use super::pool::ParsedPool;
-use super::strategy::Chosen;
+use super::platform::cluster::ClusterLocations;
+use super::platform::managed::Hosting;
+use super::platform::pool::ParsedPool;
+use super::upgrade::strategy::Chosen;
+use super::workload::apis;
+use super::workload::app::ParsedApp;
 use crate::base::IntOrPercent;
 use crate::config::{Diagnostics, Place, Problem, code};
-use crate::strategy::setting_checks::check_settings;
+use crate::strategy::checks::setting_checks::check_settings;
 use crate::strategy::{Target, cluster_api_refuses};
 use crate::world::spec::{BudgetRule, ClusterLayout, Keeper, Spec, Spread, WorkloadKind};
 
@@ -37,7 +37,7 @@ pub(super) fn validate(given: &CheckInput<'_, '_>, problems: &Diagnostics) {
     check_size_limits(given, problems);
     check_etcd_member_count(given, problems);
     check_target_version(given, problems);
-    super::skew::check_kubelet_skew(given, problems);
+    super::upgrade::skew::check_kubelet_skew(given, problems);
     check_control_plane_surge(given, problems);
     check_strategy_settings(given, problems);
     Hosting::check_plan(given.strategy, &given.spec.control_plane, given.cluster.target, problems);

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use serde_json::{Map, Value as Json, json};
 
 use super::Own;
-use super::cloud::Cloud;
-use super::resolved_toml::ResolvedToml;
+use super::platform::cloud::Cloud;
+use super::settings::resolved_toml::ResolvedToml;
 use crate::base::Span;
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Entry, Place, Value, ValueKind, schema as entry_schema};

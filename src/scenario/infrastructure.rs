@@ -5,7 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use super::{Scenario, cloud};
+use super::Scenario;
+use super::platform::cloud;
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Key, Override, Place, Table, Value, ValueKind};
 use crate::strategy::managed::Provider;

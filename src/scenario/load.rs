@@ -5,9 +5,11 @@ use std::fmt;
 use std::path::Path;
 
 use super::lower::{self, ScenarioParts};
-use super::managed::Hosting;
-use super::pool_strategy::PoolStrategies;
-use super::{Limits, Own, assumed, fault, key_hints, not_scenario, presets, strategy};
+use super::platform::managed::Hosting;
+use super::settings::{key_hints, presets};
+use super::upgrade::pool_strategy::PoolStrategies;
+use super::upgrade::{fault, strategy};
+use super::{Limits, Own, assumed, not_scenario};
 use crate::base::{IdVec, Ratio, Span};
 use crate::config::{
     Diagnostics, Key, Override, Place, Problem, Record, Severity, SourceId, Sources, Table, Value, ValueKind, mistakes,

@@ -4,27 +4,27 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::accepted::{self, AcceptedFindings};
-use super::actors::{self, Beside};
 use super::assumed::{self, Assumed};
-use super::cloud::{self, Cloud};
 use super::context::{ReadContext, SCHEMA, quoted};
 use super::gaps::{self, Gap};
-use super::layout::{self, LayoutKeys};
-use super::managed::Hosting;
-use super::pool_strategy::PoolStrategies;
-use super::resolved_toml::ResolvedToml;
-use super::strategy::Chosen;
-use super::{
-    Limits, ObjectName, Own, app, checks, cluster, fault, hops, objective, pdb, pool, probe, rollout, strategy,
-    traffic, webhook,
-};
+use super::platform::cloud::{self, Cloud};
+use super::platform::layout::{self, LayoutKeys};
+use super::platform::managed::Hosting;
+use super::platform::{cluster, pool};
+use super::settings::resolved_toml::ResolvedToml;
+use super::upgrade::actors::{self, Beside};
+use super::upgrade::pool_strategy::PoolStrategies;
+use super::upgrade::strategy::Chosen;
+use super::upgrade::{fault, hops, objective, probe, strategy};
+use super::workload::{app, pdb, rollout, traffic, webhook};
+use super::{Limits, ObjectName, Own, checks};
 use crate::base::{IdVec, Span};
 use crate::config::quantity::{is_label, label_of};
 use crate::config::{Diagnostics, Reader, Table};
+use crate::strategy::checks::skew::SkewPolicy;
 use crate::strategy::delivery::Rollout;
 use crate::strategy::hops::goals_within_skew;
 use crate::strategy::rebalancing::ZoneRebalancer;
-use crate::strategy::skew::SkewPolicy;
 use crate::world::behaviour::etcd::of_kubernetes;
 use crate::world::ids::{AppId, PoolId};
 use crate::world::spec::{ClusterLayout, Spec};
@@ -141,7 +141,7 @@ pub(super) fn read_tables(root: &Table, fallback: &str, own: &Own, problems: &Di
         layout: Arc::new(layout),
         objects,
         accepted,
-        workload_limits: super::workload_limit::collect(&apps, objectives.plain.max_exposed, problems),
+        workload_limits: super::workload::workload_limit::collect(&apps, objectives.plain.max_exposed, problems),
         roles: apps.iter().map(|app| app.role).collect(),
         strategy,
         rollouts,

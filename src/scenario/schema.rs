@@ -2,20 +2,20 @@
 
 use serde_json::{Map, Value as Json, json};
 
-use super::app_records::{APP, FLAW, HPA, PDB, PROBE, ROUTERS, SIDECAR, VOLUME};
-use super::balancer_records::API_BALANCERS;
 use super::context::{SCHEMA, VERSION_PATTERN, closed_object, properties};
-use super::layout::schema as layout;
-use super::objective::{FAULTS_MAX, LIMITS, OBJECTIVE, WITHOUT_FAULTS};
-use super::plane_records::{API_SERVER, CONTROL_PLANE, CONTROLLERS, ETCD_SECTION, TIMINGS};
-use super::pool::{PRICE_KEY, PRICE_MAX};
-use super::pool_records::{CLOUD, MACHINES, NODE_GROUPS, POOL};
-use super::probe::{EACH_MEMBER, KINDS, LOAD_BALANCER, PROBE_CLIENT};
-use super::rollout_records::{DAEMON_ROLLOUT, ROLLOUT, STATEFUL_ROLLOUT};
-use super::section::{Presets, Section};
-use super::service_balancer_records::SERVICE_BALANCERS;
-use super::traffic_records::{CLIENT_GROUP, WAVE};
-use super::webhook::WEBHOOK;
+use super::platform::balancer_records::API_BALANCERS;
+use super::platform::layout::schema as layout;
+use super::platform::plane_records::{API_SERVER, CONTROL_PLANE, CONTROLLERS, ETCD_SECTION, TIMINGS};
+use super::platform::pool::{PRICE_KEY, PRICE_MAX};
+use super::platform::pool_records::{CLOUD, MACHINES, NODE_GROUPS, POOL};
+use super::settings::section::{Presets, Section};
+use super::upgrade::objective::{FAULTS_MAX, LIMITS, OBJECTIVE, WITHOUT_FAULTS};
+use super::upgrade::probe::{EACH_MEMBER, KINDS, LOAD_BALANCER, PROBE_CLIENT};
+use super::workload::app_records::{APP, FLAW, HPA, PDB, PROBE, ROUTERS, SIDECAR, VOLUME};
+use super::workload::rollout_records::{DAEMON_ROLLOUT, ROLLOUT, STATEFUL_ROLLOUT};
+use super::workload::service_balancer_records::SERVICE_BALANCERS;
+use super::workload::traffic_records::{CLIENT_GROUP, WAVE};
+use super::workload::webhook::WEBHOOK;
 use crate::fault::{Aim, CATALOG as FAULTS};
 use crate::strategy::CATALOG as STRATEGIES;
 use crate::strategy::delivery::CATALOG as DELIVERIES;
@@ -148,7 +148,7 @@ fn cluster_schema() -> Json {
     let mut plane = layout::group_properties();
     plane.extend([
         ("load_balancer", presets(&API_BALANCERS, &[])),
-        (super::cloud::KEY, super::managed::schema()),
+        (super::platform::cloud::KEY, super::platform::managed::schema()),
         ("api_server", section(&API_SERVER, &[], &[])),
         ("controllers", section(&CONTROLLERS, &[], &[])),
         ("machine", presets(&MACHINES, &[])),
@@ -174,7 +174,7 @@ fn name_schema() -> Json {
 fn pool_schema() -> Json {
     let mut more = layout::group_properties();
     more.extend([("name", name_schema()), ("machine", presets(&MACHINES, &[])), ("group", presets(&NODE_GROUPS, &[]))]);
-    more.push(("strategy", super::pool_strategy::schema()));
+    more.push(("strategy", super::upgrade::pool_strategy::schema()));
     let about = "Price of one of the pool's nodes for one hour, in any currency. It gives the cost of extra nodes.";
     more.push((PRICE_KEY, json!({ "type": "number", "minimum": 0, "maximum": PRICE_MAX, "description": about })));
     section(&POOL, &more, &["name"])
@@ -214,9 +214,9 @@ fn app_schema() -> Json {
     let removed: Vec<&str> = crate::world::behaviour::removed_apis::REMOVED_APIS.iter().map(|api| api.name).collect();
     let mut more = layout::app_properties();
     more.extend([
-        ("role", super::role::schema()),
-        ("object", super::objects::schema()),
-        ("max_exposed", super::workload_limit::schema()),
+        ("role", super::workload::role::schema()),
+        ("object", super::workload::objects::schema()),
+        ("max_exposed", super::workload::workload_limit::schema()),
         ("sidecar", section(&SIDECAR, &[], &[])),
         ("readiness", probe()),
         ("liveness", probe()),

@@ -1,5 +1,8 @@
 //! Tests of scenario parsing: error messages and locations, overrides, faults and validation.
 
+use super::platform::{balancer_records, plane_records, pool_records};
+use super::upgrade::{objective, probe};
+use super::workload::{app_records, rollout_records, service_balancer_records, traffic_records};
 use super::*;
 use crate::base::{Span, Time};
 use crate::fault::{PlanUnit, Target, Trigger};
@@ -41,7 +44,7 @@ fn parse_with_overrides(arguments: &[&str]) -> Result<Scenario, Refused> {
 
 #[test]
 fn every_setting_definition_is_valid() {
-    use super::section::Section;
+    use super::settings::section::Section;
     let sections: Vec<&Section> = [
         &plane_records::CONTROL_PLANE,
         &plane_records::API_SERVER,

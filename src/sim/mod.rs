@@ -3,8 +3,6 @@
 mod actors;
 mod branch;
 pub mod caveats;
-#[cfg(test)]
-mod controller_limits_tests;
 mod early_stop;
 mod end_state;
 mod evaluate;
@@ -13,11 +11,7 @@ mod existing;
 mod faults;
 pub mod findings;
 pub(crate) mod impact;
-#[cfg(test)]
-mod initial_nodes_tests;
 mod node_positions;
-#[cfg(test)]
-mod optimization_tests;
 pub mod outcome;
 mod progress;
 mod record;
@@ -25,6 +19,8 @@ pub mod scene;
 mod simulation;
 mod state;
 pub mod sweep;
+#[cfg(test)]
+mod tests;
 
 pub use branch::{Begun, Held};
 pub use early_stop::Calm;

@@ -1,10 +1,13 @@
 //! The catalog of built-in upgrade strategies.
 
 pub use super::entry::{StrategyEntry, Target};
-use super::{
-    aks, aks_auto_upgrade, baselines, by_hand, cluster_api, eks_auto, eks_managed, eksctl, gardener_mcm, gke_autopilot,
-    gke_blue_green, gke_surge, k0s_autopilot, karpenter_drift, karpenter_expiration, kops, kubeadm, kubectl_drain,
-    kubeone, kubespray, kured, microk8s, none, openshift_mco, own_plan, rancher, second_pool,
+use super::manual::{baselines, by_hand, kubectl_drain, none, own_plan, second_pool};
+use super::providers::{
+    aks, aks_auto_upgrade, eks_auto, eks_managed, eksctl, gardener_mcm, gke_autopilot, gke_blue_green, gke_surge,
+    karpenter_drift, karpenter_expiration,
+};
+use super::self_hosted::{
+    cluster_api, k0s_autopilot, kops, kubeadm, kubeone, kubespray, kured, microk8s, openshift_mco, rancher,
     system_upgrade_controller, talos,
 };
 use crate::config::nearest;

@@ -7,9 +7,9 @@
 
 use super::actor::{Actor, Orders, Wait};
 use super::actor_sequence::ActorSequence;
+use super::checks::skew::SkewPolicy;
 use super::machinery::Window;
 use super::plan_check::{Refusal, plan_check};
-use super::skew::SkewPolicy;
 use crate::base::Version;
 use crate::world::messages::command::Answer;
 use crate::world::messages::reported::{Goal, Reported};

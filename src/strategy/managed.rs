@@ -3,9 +3,9 @@
 
 use super::actor::{Actor, Orders, Wait};
 use super::actor_sequence::ActorSequence;
-use super::eks_managed::EKS_MANAGED;
 use super::machinery::parts::{managed_control_plane, reverting_control_plane};
 use super::machinery::{Plan, Run, Stage, Window};
+use super::providers::eks_managed::EKS_MANAGED;
 use crate::base::Span;
 use crate::world::messages::command::Answer;
 use crate::world::messages::reported::Reported;

@@ -3,12 +3,14 @@
 //! The cluster's strategy always upgrades the control plane. In a strategy that is a [`Run`], a pool replaces the last
 //! stage with that of its own tool. kOps has its own state machine, so its pools can differ only in their settings.
 
-use super::kops::{self, ReleaseBehavior};
 use super::machinery::Run;
-use super::{
-    Actor, StrategyEntry, aks, aks_auto_upgrade, cluster_api, eks_auto, eks_managed, eksctl, gardener_mcm,
-    gke_autopilot, gke_blue_green, gke_surge, karpenter_drift, karpenter_expiration, kubeadm, kubeone, openshift_mco,
+use super::providers::{
+    aks, aks_auto_upgrade, eks_auto, eks_managed, eksctl, gardener_mcm, gke_autopilot, gke_blue_green, gke_surge,
+    karpenter_drift, karpenter_expiration,
 };
+use super::self_hosted::kops::{self, ReleaseBehavior};
+use super::self_hosted::{cluster_api, kubeadm, kubeone, openshift_mco};
+use super::{Actor, StrategyEntry};
 use crate::config::Values;
 use crate::world::ids::PoolId;
 

@@ -14,7 +14,7 @@ use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, CommandFactory, FromArgMatches};
 
 use super::{Args, Command, ScenarioArgs};
-use crate::cli::plan::names_scenario;
+use crate::cli::input::plan::names_scenario;
 
 /// The variable for `--set`.
 pub(super) const SET_VARIABLE: &str = "ROLLPROOF_SET";

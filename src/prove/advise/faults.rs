@@ -9,11 +9,11 @@ use super::result::{Advice, Remains};
 use super::search::{FixSearch, TestedChanges};
 use super::trials::TrialResults;
 use crate::prove::ask::Ask;
-use crate::prove::batch::Failed;
+use crate::prove::assess::flaws;
+use crate::prove::assess::risk::StoredRisk;
 use crate::prove::findings::Problem;
-use crate::prove::flaws;
 use crate::prove::report::Proof;
-use crate::prove::risk::StoredRisk;
+use crate::prove::stored::batch::Failed;
 use crate::sim::outcome::Verdict;
 
 /// The most full proofs to run after the first. Each can reveal avoidable harm that earlier problems hid.

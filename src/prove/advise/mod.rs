@@ -16,11 +16,11 @@ use std::collections::{BTreeMap, BTreeSet};
 pub use faults::WithFaults;
 pub use result::{Advice, Came, Fix, Needed, Remains};
 
-use super::batch::{BatchRunner, Failed, Work, catch_failure};
+use super::explore::search::ENUMERATED_SEED;
 use super::findings::ProblemSubject;
 use super::remedies::{Cause, Change};
 use super::review::{self, AssumptionReview, Monitor};
-use super::search::ENUMERATED_SEED;
+use super::stored::batch::{BatchRunner, Failed, Work, catch_failure};
 use crate::scenario::assumed::Topic;
 use crate::scenario::{self, ObjectName, Scenario, Severity};
 use crate::sim;

@@ -10,9 +10,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::peers::{self, Presumed};
 use super::trials::{TrialResults, TrialRunner, none_if_never_healthy, with_slow_start};
 use crate::base::Span;
-use crate::prove::batch::Failed;
 use crate::prove::findings::{Problem, ProblemSubject};
 use crate::prove::remedies::{Change, Remedy, ScenarioIndex, change};
+use crate::prove::stored::batch::Failed;
 use crate::scenario::{Scenario, Severity};
 use crate::world::ids::AppId;
 

@@ -7,9 +7,9 @@ use std::sync::atomic::Ordering;
 
 use super::Came;
 use crate::engine::Dist;
-use crate::prove::batch::{BatchRunner, Failed, catch_failure};
 use crate::prove::findings::{Problem, ProblemSubject, diagnose};
 use crate::prove::remedies::{Change, ScenarioIndex};
+use crate::prove::stored::batch::{BatchRunner, Failed, catch_failure};
 use crate::scenario::{self, Scenario};
 use crate::sim::outcome::Verdict;
 use crate::sim::{self, Needs, Outcome, Watch};

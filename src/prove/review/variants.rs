@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::base::{CollectMap, Span};
 use crate::config::{Table, Value, ValueKind};
-use crate::prove::edit;
+use crate::prove::minimize::edit;
 use crate::prove::remedies::ScenarioIndex;
 use crate::scenario::assumed::Topic;
 use crate::scenario::{self, Refused, Scenario};

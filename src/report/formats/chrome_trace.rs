@@ -7,7 +7,8 @@ use serde_json::{Value as Json, json};
 
 use super::{Format, Found, Origin};
 use crate::observe::trace::Trace;
-use crate::report::{json, series};
+use crate::report::history::series;
+use crate::report::json;
 use crate::sim::Outcome;
 use crate::world::messages::fact::Fact;
 

@@ -3,9 +3,9 @@
 use super::{Format, Found, Origin};
 use crate::prove::Proof;
 use crate::report::figures::{count, instant, length, timed};
-use crate::report::hints::hints;
 use crate::report::safe::escaped;
-use crate::report::{caveats, finding_list, reasons, risk_text};
+use crate::report::sections::hints::hints;
+use crate::report::sections::{caveats, finding_list, reasons, risk_text};
 use crate::sim::Outcome;
 use crate::sim::caveats::Caveats;
 use crate::sim::findings::Finding;

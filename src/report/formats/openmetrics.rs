@@ -6,8 +6,8 @@
 use std::fmt::Write;
 
 use super::{Format, Found, Origin};
+use crate::report::history::series;
 use crate::report::safe::escaped;
-use crate::report::series;
 
 /// This format's entry in the catalogue of output formats.
 pub static FORMAT: Format = Format {

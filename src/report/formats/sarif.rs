@@ -9,7 +9,8 @@ use crate::observe::laws;
 use crate::prove::Proof;
 use crate::prove::risk::Risk;
 use crate::report::figures::timed;
-use crate::report::{json, risk_text};
+use crate::report::json;
+use crate::report::sections::risk_text;
 use crate::sim::findings::Finding;
 
 /// This format's entry in the catalogue of output formats.

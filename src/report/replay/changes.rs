@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
 
-use super::super::api_clients::{self, ClientSeries};
-use super::super::palette::PHASES;
-use super::super::series;
 use super::events::is_etcd_event;
 use crate::base::{ColdSort, Id};
 use crate::observe::trace::{Record, Trace};
+use crate::report::charts::palette::PHASES;
+use crate::report::history::api_clients::{self, ClientSeries};
+use crate::report::history::series;
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::fact::{Fact, Loss, StepPhase, Unit};
 use crate::world::store::{Endpoint, NodeReady};

@@ -8,8 +8,8 @@ mod data;
 mod events;
 mod findings;
 
+use super::charts::timeline;
 use super::safe::escaped;
-use super::timeline;
 use crate::observe::trace::Trace;
 use crate::sim::Outcome;
 

@@ -8,7 +8,10 @@ use serde::{Deserialize, Serialize};
 
 use self::factors::{Axis, Level};
 use super::load::{EXCLUSIVE_KEYS, Origin, validate};
-use super::{Refused, Scenario, cloud, infrastructure, more_load, presets, strategy, variant};
+use super::platform::cloud;
+use super::settings::presets;
+use super::upgrade::strategy;
+use super::{Refused, Scenario, infrastructure, more_load, variant};
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Override, Place, Problem, SourceId, Sources, Table, Value, ValueKind, code};
 

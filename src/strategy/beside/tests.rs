@@ -3,7 +3,7 @@
 use super::*;
 use crate::base::{Span, Time};
 use crate::strategy::actor::Actor;
-use crate::strategy::test_harness::{Harness, secs, spec};
+use crate::strategy::tests::harness::{Harness, secs, spec};
 use crate::world::ids::PoolId;
 use crate::world::spec::Spec;
 use crate::world::store::{Change, NodeReady};

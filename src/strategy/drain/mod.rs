@@ -21,7 +21,7 @@ mod tests;
 pub use settings::{Attempts, Bypass, DrainSettings, EVICT_RETRY, GONE_POLL, SkipWait};
 
 use super::actor::{NotYet, Part, Poll};
-use super::annotations::HonoredAnnotations;
+use super::checks::annotations::HonoredAnnotations;
 use super::turn::Turn;
 use super::wait::WakeupSet;
 use crate::base::Time;

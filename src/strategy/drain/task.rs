@@ -4,7 +4,7 @@ use super::DrainError;
 use super::settings::DrainSettings;
 use crate::base::{Span, Time};
 use crate::strategy::actor::{NotYet, Poll};
-use crate::strategy::annotations::Protection;
+use crate::strategy::checks::annotations::Protection;
 use crate::strategy::turn::Turn;
 use crate::strategy::wait::WakeupSet;
 use crate::world::ids::{NodeId, PodId};

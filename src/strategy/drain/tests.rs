@@ -3,7 +3,7 @@
 use super::*;
 use crate::base::Span;
 use crate::strategy::actor::{Actor, NotYet, Orders, Wait};
-use crate::strategy::test_harness::{Harness, secs, spec};
+use crate::strategy::tests::harness::{Harness, secs, spec};
 use crate::strategy::turn::OrderNumbers;
 use crate::world::messages::command::Answer;
 

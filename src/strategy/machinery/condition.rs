@@ -3,8 +3,8 @@
 use super::arrival::{Group, Machine, Standing};
 use super::select::awaiting_replacement;
 use crate::base::Id;
-use crate::strategy::pdb_checks::unsatisfiable_pdb_error;
-use crate::strategy::validation::{ValidationScope, first_failure};
+use crate::strategy::checks::pdb_checks::unsatisfiable_pdb_error;
+use crate::strategy::checks::validation::{ValidationScope, first_failure};
 use crate::world::ids::{MasterId, NodeId};
 use crate::world::messages::disturbance::MasterProcess;
 use crate::world::messages::membership::Membership;

@@ -2,7 +2,7 @@
 
 use super::plan::{Drain, OnDeadline};
 use crate::base::Span;
-use crate::strategy::annotations::HonoredAnnotations;
+use crate::strategy::checks::annotations::HonoredAnnotations;
 use crate::strategy::drain::{self, DrainError, DrainSettings, Drained};
 use crate::strategy::turn::Turn;
 use crate::world::ids::NodeId;

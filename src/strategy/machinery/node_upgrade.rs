@@ -9,7 +9,7 @@ use super::select::has_left_etcd;
 use super::static_pods::StaticPodUpgrade;
 use crate::base::{Name, Span, Time};
 use crate::strategy::actor::{NotYet, Poll};
-use crate::strategy::annotations::HonoredAnnotations;
+use crate::strategy::checks::annotations::HonoredAnnotations;
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::turn::Turn;
 use crate::world::ids::{MasterId, NodeId};

@@ -11,7 +11,7 @@ use super::rollout::RolloutRun;
 use super::select::leftover_surge_nodes;
 use crate::base::{ColdSort, Time};
 use crate::strategy::actor::{Actor, NotYet, Orders, Wait};
-use crate::strategy::annotations::HonoredAnnotations;
+use crate::strategy::checks::annotations::HonoredAnnotations;
 use crate::strategy::start::waits_for;
 use crate::strategy::turn::{OrderNumbers, Turn};
 use crate::world::ids::{NodeId, PoolId};

@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use crate::base::{Span, Time};
 use crate::config::{Diagnostics, Reader, Sources, parse, read};
 use crate::strategy::catalog::find;
-use crate::strategy::test_harness::{Harness, secs, spec};
+use crate::strategy::tests::harness::{Harness, secs, spec};
 use crate::world::store::{ApiError, NodeReady};
 
 /// Sets up the named strategy with default settings on one control-plane node and two workers.

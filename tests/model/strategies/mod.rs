@@ -1,8 +1,8 @@
 //! Runs every strategy on the `book-ch18` cluster, and tests the behaviour that distinguishes each upgrade tool.
 //!
-//! The expected behaviour comes from the tools' source code and documentation. `src/strategy/kops/tests.rs` also tests
-//! kOps in isolation (blocked drains in each kind of group, validation, older releases), and `tests/model` covers
-//! rollouts that never become Ready.
+//! The expected behaviour comes from the tools' source code and documentation. `src/strategy/self_hosted/kops/tests.rs`
+//! also tests kOps in isolation (blocked drains in each kind of group, validation, older releases), and `tests/model`
+//! covers rollouts that never become Ready.
 
 mod back;
 mod clock;

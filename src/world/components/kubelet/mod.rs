@@ -23,15 +23,10 @@ mod shutdown;
 mod start;
 mod status;
 mod stop;
-mod worker;
-mod workers;
-
-#[cfg(test)]
-mod chaos;
-#[cfg(test)]
-mod harness;
 #[cfg(test)]
 mod tests;
+mod worker;
+mod workers;
 
 use crate::base::vec_growth::push_to_short_vec;
 use crate::base::{Id, IdVec, Name, Span, Time};

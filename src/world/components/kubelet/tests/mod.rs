@@ -1,14 +1,16 @@
 //! Tests that compare the simulated kubelet with the documented and measured behaviour of real kubelets.
 
+mod chaos;
+mod harness;
 mod nodes;
 mod probes;
 mod restarts;
 mod termination;
 
 use super::KubeletEvent;
-use super::harness::Harness;
 use crate::base::Version;
 use crate::world::components::kubelet::KubeletNotice;
+use harness::Harness;
 
 const V1_20: Version = Version::new(1, 20, 2);
 const V1_32: Version = Version::new(1, 32, 0);

@@ -1,6 +1,6 @@
 //! Tests of the node lifecycle: registration, heartbeats, power loss and status updates after an API server outage.
 
-use super::super::harness::{Harness, NODE, probe_spec};
+use super::harness::{Harness, NODE, probe_spec};
 use super::{V1_20, V1_32, count_notices};
 use crate::base::{Span, Time};
 use crate::engine::Dist;

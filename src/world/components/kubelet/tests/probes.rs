@@ -1,6 +1,6 @@
 //! Tests of probes and container readiness.
 
-use super::super::harness::{Harness, NODE, probe_spec};
+use super::harness::{Harness, NODE, probe_spec};
 use super::{V1_20, V1_32, count_notices};
 use crate::base::Span;
 use crate::world::components::kubelet::KubeletNotice;

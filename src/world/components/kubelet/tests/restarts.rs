@@ -1,6 +1,6 @@
 //! Tests of container restarts, kubelet restarts and image pulls.
 
-use super::super::harness::{Harness, NODE, probe_spec};
+use super::harness::{Harness, NODE, probe_spec};
 use super::{V1_20, V1_32, count_notices};
 use crate::base::{Span, Version};
 use crate::world::components::kubelet::KubeletNotice;

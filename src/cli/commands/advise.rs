@@ -1,0 +1,170 @@
+//! `rollproof advise`: finds and tests the fewest changes that make a scenario meet its objective.
+
+use std::path::Path;
+
+use rollproof::prove::advise::{Advice, Question, SHORT_RUN, next as after_run};
+use rollproof::prove::patch::Verified;
+use rollproof::prove::{NoJournal, Work};
+use rollproof::report::patch_text::{self, Delivery};
+use rollproof::report::safe::escaped;
+use rollproof::report::text::Style;
+use rollproof::report::{advise_text, fixed_scenario};
+use rollproof::{Scenario, SearchError};
+use serde::Serialize;
+
+use super::init;
+use crate::cli::args::{Advise, Args};
+use crate::cli::exit::{Exit, Failure, search_failure};
+use crate::cli::input::plan::Source;
+use crate::cli::output::output;
+use crate::cli::output::progress::StageProgress;
+use crate::cli::output::terminal::Terminal;
+use crate::cli::storage::patch;
+
+/// The simulation events to spend on confirming the changes unless --seeds is given: a few seconds of CPU time.
+const DEFAULT_EVENT_BUDGET: u64 = 10_000_000;
+/// The most workloads for which the patch is simulated even without --patch. An estimate of what takes a few seconds.
+const VERIFIED_WORKLOADS_MAX: usize = 50;
+
+/// Searches for fixes, writes the requested files and prints the suggested changes.
+pub(crate) fn advise(args: &Args, asked: &Advise, terminal: &mut Terminal) -> Result<Exit, Failure> {
+    let source = Source::of(&asked.plan, terminal)?;
+    let plan = source.scenario(&asked.plan)?;
+    if !plan.warnings.is_empty() {
+        terminal.note(&format!("{:#}", plan.warnings));
+    }
+    // Reject output paths that already exist before starting the search.
+    asked.apply.iter().chain(&asked.patch).try_for_each(|path| init::check_not_exists(path))?;
+    let manifests = source.as_manifests();
+    if asked.patch.is_some() && manifests.is_none() {
+        let help = "pass Kubernetes manifests to use --patch, or use --apply FILE to write the scenario with the \
+                    suggested changes";
+        return Err(Failure::Input(format!(
+            "error: --patch needs Kubernetes manifests, but the input is a scenario\n  help: {help}"
+        )));
+    }
+    let progress = StageProgress::new(terminal.shows_progress());
+    let told = |what: &str, done, of| progress.set(what, done, of);
+    let stop = terminal.interrupt().flag();
+    let jobs = asked.jobs.unwrap_or_default() as usize;
+    #[expect(clippy::disallowed_methods, reason = "--time-budget is wall-clock time")]
+    let begun = std::time::Instant::now();
+    let over = || asked.time_budget.is_some_and(|budget| begun.elapsed() >= budget);
+    let mut work = Work { jobs, progress: &told, stop, over: &over, journal: &mut NoJournal };
+    let mut question = Question::default();
+    question.keep.clone_from(&asked.keep);
+    question.faults = asked.faults;
+    match asked.seeds {
+        Some(seeds) => question.seeds = seeds,
+        None => question.events = Some(DEFAULT_EVENT_BUDGET),
+    }
+    let advice = plan.advise_using(&question, &mut work).map_err(|error| match error {
+        SearchError::Mistaken(message) => Failure::Input(message),
+        SearchError::Failed(failed) => search_failure(failed),
+    })?;
+    let needs_patch = asked.patch.is_some() || !advice.changes.is_empty();
+    let patch = manifests.filter(|_| needs_patch).map(|it| patch::from_advice(&advice, &plan, it)).transpose()?;
+    let to_verify = manifests.filter(|it| asked.patch.is_some() || it.imported.apps <= VERIFIED_WORKLOADS_MAX);
+    let verify = |(patch, manifests)| patch::verify(patch, manifests, &asked.plan, advice.after.seeds, &mut work);
+    let verified = patch.as_ref().zip(to_verify).map(verify).transpose()?;
+    drop(progress);
+    let delivery = patch.as_ref().map(|patch| Delivery::new(patch, verified.as_ref()));
+    write_and_print(args, asked, &source, advice, delivery, terminal)
+}
+
+/// The result that `advise --output json` prints.
+#[derive(Serialize)]
+struct JsonResult<'a> {
+    #[serde(flatten)]
+    advice: &'a Advice,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    patch: Option<&'a Delivery<'a>>,
+}
+
+/// Writes the files and prints the result. The verdict is for the written patch, or else for the scenario with all
+/// suggested changes.
+fn write_and_print(
+    args: &Args,
+    asked: &Advise,
+    source: &Source,
+    mut advice: Advice,
+    mut delivery: Option<Delivery<'_>>,
+    terminal: &mut Terminal,
+) -> Result<Exit, Failure> {
+    let written = write_outputs(asked, source, &advice, delivery.as_mut(), terminal);
+    let mut result = advice.clone();
+    if let Some(Delivery { patch, verified: Some(Verified { patch_only, with_manual, .. }), .. }) = &delivery {
+        let complete = with_manual.as_ref().or(patch.manual.is_empty().then_some(patch_only));
+        complete.into_iter().for_each(|trial| trial.correct(&mut advice));
+        let delivered = if asked.patch.is_some() { Some(patch_only) } else { complete };
+        delivered.into_iter().for_each(|trial| trial.correct(&mut result));
+    }
+    let style = Style { color: terminal.color(), command: Vec::new() };
+    let page = |on: &Terminal| {
+        let page = advise_text::render_within(&advice, &style, on.appearance().columns);
+        let Some(delivery) = delivery.as_ref().filter(|_| !advice.changes.is_empty()) else { return page };
+        patch_text::headline(delivery, advice.verdict, on.appearance())
+            + &page
+            + &patch_text::render(delivery, on.appearance())
+    };
+    output::print_result((args, terminal), &JsonResult { advice: &result, patch: delivery.as_ref() }, page, written)?;
+    Ok(result.verdict.into())
+}
+
+/// Writes the `--patch` directory, then the `--apply` scenario file, which may be inside that directory.
+fn write_outputs(
+    asked: &Advise,
+    source: &Source,
+    advice: &Advice,
+    delivery: Option<&mut Delivery<'_>>,
+    terminal: &Terminal,
+) -> Result<(), Failure> {
+    let report = |path: &Path| terminal.note(&format!("written: {}", escaped(&path.to_string_lossy())));
+    if let Some((folder, delivery)) = asked.patch.as_ref().zip(delivery) {
+        patch::write(folder, &delivery.patch.files())?;
+        delivery.folder = Some(folder.to_string_lossy().into_owned());
+        delivery.apply = patch::apply_procedures(delivery.patch, folder, &asked.plan);
+        report(folder);
+    }
+    if let Some(file) = &asked.apply {
+        init::create_file(file, &fixed_scenario_text(source, advice))?;
+        report(file);
+    }
+    Ok(())
+}
+
+/// The scenario's TOML with the suggested changes, keeping the layout of the original text.
+fn fixed_scenario_text(source: &Source, advice: &Advice) -> String {
+    let original = match source {
+        Source::Manifests(manifests) => return fixed_scenario::of_import(&manifests.imported, advice),
+        // A pipe cannot be read again.
+        Source::File(path) => path.is_file().then(|| crate::cli::storage::files::read_text(path).ok()).flatten(),
+        Source::Shipped(shipped) => Some(shipped.text.to_owned()),
+        Source::Stdin(bytes) => String::from_utf8(bytes.clone()).ok(),
+    };
+    original.map_or_else(|| advice.document.clone(), |text| fixed_scenario::of_file(&text, advice))
+}
+
+/// The next step after a refuted run: the `advise` command for the same input.
+pub(crate) fn advise_command(plan: &crate::cli::args::ScenarioArgs) -> Vec<String> {
+    let mut words = ["rollproof", "advise"].map(str::to_owned).to_vec();
+    words.extend(crate::cli::input::plan::original_args(plan));
+    let output = match crate::cli::input::plan::names_scenario(plan) {
+        true => ["--apply", "fixed.toml"],
+        false => ["--patch", "fixes/"],
+    };
+    words.extend(output.map(str::to_owned));
+    words
+}
+
+/// Suggests fixes for a refuted run, tested on its seed. Returns nothing for a run of more than `SHORT_RUN` events, to
+/// avoid a long wait. Errors are ignored, because the result is already final.
+pub(crate) fn suggest_fixes(plan: &Scenario, (seed, events): (u64, u64), terminal: &Terminal) -> Vec<String> {
+    if events > SHORT_RUN {
+        return Vec::new();
+    }
+    let (stop, told) = (terminal.interrupt().flag(), |_: &str, _, _| {});
+    let mut work = Work { jobs: 1, progress: &told, stop, over: &|| false, journal: &mut NoJournal };
+    let advice = after_run(plan, seed, &mut work).ok().flatten();
+    advice.map(|advice| advise_text::next(&advice)).unwrap_or_default()
+}

@@ -1,0 +1,63 @@
+//! `rollproof check`: validates a scenario and reports risky settings without simulating the upgrade.
+
+use rollproof::prove::checks;
+use rollproof::report::figures::{counted, listed};
+use rollproof::report::findings_text;
+use rollproof::scenario::grid::{self, Request};
+use rollproof::{scenario, sim};
+use serde_json::json;
+
+use super::run::run_failure;
+use crate::cli::args::{Args, Check, OutputFormat};
+use crate::cli::exit::{Exit, Failure};
+use crate::cli::input::plan::load;
+use crate::cli::output::terminal::Terminal;
+
+/// Loads the scenario and prints its static findings or, with `--resolved`, the scenario with all defaults filled in.
+pub(crate) fn check(args: &Args, check: &Check, terminal: &mut Terminal) -> Result<Exit, Failure> {
+    let plan = load(&check.plan, terminal)?;
+    if !plan.warnings.is_empty() {
+        terminal.note(&format!("{:#}", plan.warnings));
+    }
+    grid::expand(&plan, &Request::default()).map_err(super::compare::validation_failure)?;
+    // One seed is enough: whether the pods fit on the nodes hardly depends on the seed.
+    sim::Simulation::new(&plan, 1, false).map_err(|error| run_failure(&error, 1))?;
+    if check.resolved {
+        terminal.print(scenario::resolved(&plan))?;
+    } else if args.output == OutputFormat::Json {
+        let warnings: Vec<&str> = plan.warnings.messages().collect();
+        let scenario = json!({ "name": plan.name, "hash": plan.hash });
+        let findings = checks::all(&plan);
+        let found = json!({
+            "schema": 1, "scenario": scenario, "warnings": warnings, "problems": plan.warnings.records(),
+            "findings": findings,
+        });
+        terminal.print(&format!("{found:#}\n"))?;
+    } else {
+        let findings = checks::all(&plan);
+        let found = headline(plan.warnings.count(), findings_text::shared(&findings).len());
+        terminal.print_line(&format!("{}: {found}", plan.name))?;
+        terminal.print(&findings_text::render_within(&findings, terminal.appearance().columns))?;
+    }
+    Ok(Exit::Holds)
+}
+
+/// The first line of the output, which counts the warnings (printed on stderr) and the findings (printed below it).
+fn headline(warnings: usize, findings: usize) -> String {
+    let counts = [(warnings, "warning"), (findings, "finding")];
+    let some = counts.into_iter().filter(|(count, _)| *count > 0);
+    let told: Vec<String> = some.map(|(count, thing)| counted(count as u64, thing)).collect();
+    if told.is_empty() { "no problems found".to_owned() } else { format!("valid scenario, with {}", listed(&told)) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn headline_counts_warnings_and_findings() {
+        assert_eq!(headline(0, 0), "no problems found");
+        assert_eq!(headline(0, 1), "valid scenario, with 1 finding");
+        assert_eq!(headline(2, 3), "valid scenario, with 2 warnings and 3 findings");
+    }
+}

@@ -1,0 +1,250 @@
+//! `rollproof compare`: simulates the variants of a scenario on the same seeds, and writes the reports.
+
+use rollproof::prove::compare::{Comparison, RiskOptions, Variant, compare_risks, draw_part};
+use rollproof::prove::drawn::Drawn;
+use rollproof::prove::risk::FailureRate;
+use rollproof::prove::{Failed, Work};
+use rollproof::report::compare_plot::DrawError;
+use rollproof::report::heat_map::HeatMap;
+use rollproof::report::safe::escaped;
+use rollproof::report::sweep_plot::Pictures;
+use rollproof::report::{compare_plot, compare_text, json, pairs_plot};
+use rollproof::scenario::grid::{self, Grid, Request};
+use rollproof::scenario::{Refused, Scenario};
+use rollproof::sim::MODEL_VERSION;
+use serde_json::json;
+
+use crate::cli::args::{Args, Compare, ScenarioArgs};
+use crate::cli::exit::{Exit, Failure, search_failure};
+use crate::cli::input::plan::{self, Source};
+use crate::cli::output::output;
+use crate::cli::output::progress::StageProgress;
+use crate::cli::output::terminal::Terminal;
+use crate::cli::storage::files::{OutputDir, slug};
+use crate::cli::storage::index;
+use crate::cli::storage::journal::FileJournal;
+use crate::cli::storage::shard::{self, MergedShards};
+
+/// The subdirectory that gets each variant's scenario.
+const VARIANTS_DIR: &str = "variants";
+
+/// The variants to compare and the scenario they were derived from.
+struct ComparisonInput {
+    /// The scenario before it was varied.
+    base: Scenario,
+    grid: Grid,
+    variants: Vec<Variant>,
+}
+
+/// Runs the comparison, writes its directory and prints the result.
+pub(crate) fn compare(args: &Args, asked: &Compare, terminal: &mut Terminal) -> Result<Exit, Failure> {
+    compare_with(args, asked, None, terminal)
+}
+
+/// Like [`compare`], but continues from the runs of `shards`.
+pub(crate) fn compare_with(
+    args: &Args,
+    asked: &Compare,
+    shards: Option<MergedShards<Drawn>>,
+    terminal: &mut Terminal,
+) -> Result<Exit, Failure> {
+    let risk = risk_options(asked)?;
+    let ComparisonInput { base, grid, variants } = match &shards {
+        Some(shards) => from_shards(shards)?,
+        None => load_input(asked, terminal)?,
+    };
+    let question = request_key(&base, &variants, asked);
+    let known = shards.map(|shards| shards.into_results(&question, terminal)).transpose()?;
+    let name = format!("compare-{}", &blake3::hash(question.as_bytes()).to_hex()[..8]);
+    let name = shard::folder_name(name, asked.shard);
+    let folder = OutputDir::for_search(&asked.out, &base.name, &base.hash, &name);
+    let mut journal = FileJournal::open(folder.as_ref().map(OutputDir::path), &question, asked.shard.is_some())?;
+    output::warn_if_unwritable(terminal, journal.write_status());
+    journal.set_shard_results(known.unwrap_or_default());
+    if journal.count() > 0 {
+        terminal.note(&format!("resuming an earlier comparison; runs already completed: {}", journal.count()));
+    }
+    if let Some(part) = asked.shard {
+        let runs = with_work(asked, terminal, &mut journal, |work| draw_part(&variants, asked.seeds, part, work))?;
+        let plans: Vec<&Scenario> = std::iter::once(&base).chain(variants.iter().map(|one| &one.plan)).collect();
+        let note = shard::ShardMetadata {
+            grid: Some(grid),
+            ..shard::ShardMetadata::new(part, reproduce_command(asked), &plans)
+        };
+        return shard::finish(&folder?, &note, &format!("{runs} runs"), terminal);
+    }
+    let mut found = with_work(asked, terminal, &mut journal, |work| {
+        compare_risks(&base, &variants, &grid, asked.seeds, asked.confidence, risk.as_ref(), work)
+    })?;
+    found.settings.clone_from(&asked.plan.overrides);
+    found.command = reproduce_command(asked);
+    let written = journal.write_status().and(folder).and_then(|folder| {
+        write_reports(&folder, &found, asked)?;
+        index::update(&asked.out)?;
+        let paths = asked.write.iter().map(|format| folder.path().join(format.file));
+        for path in std::iter::once(folder.path().to_owned()).chain(paths) {
+            terminal.note(&format!("written: {}", escaped(&path.to_string_lossy())));
+        }
+        Ok(())
+    });
+    let page = |on: &Terminal| compare_text::within(&found, on.columns().unwrap_or_default(), on.color());
+    output::print_result((args, terminal), &found, page, written)?;
+    Ok(found.verdict().into())
+}
+
+/// The options for `--faults 1`, or `None` without it.
+fn risk_options(asked: &Compare) -> Result<Option<RiskOptions>, Failure> {
+    let mut options = RiskOptions::default();
+    if asked.faults == 0 {
+        let help = "add --faults 1 to rank the variants by their risk under one fault";
+        return match asked.kinds.is_empty()
+            && asked.invariants.is_empty()
+            && asked.mtbf.is_none()
+            && asked.bound.is_none()
+        {
+            true => Ok(None),
+            false => Err(Failure::Input(format!(
+                "error: --kinds, --invariants, --mtbf and --bound need faults\n  help: {help}"
+            ))),
+        };
+    }
+    if !asked.kinds.is_empty() {
+        options.proof.kinds = super::prove::fault_kinds(&asked.kinds)?;
+    }
+    options.proof.laws = super::prove::invariants(&asked.invariants)?;
+    options.proof.confidence = asked.confidence;
+    options.proof.bound = asked.bound.unwrap_or(options.proof.bound);
+    options.failure_rate = asked.mtbf.map(|mtbf| FailureRate::MtbfS(mtbf.as_secs_f64())).unwrap_or_default();
+    match options.proof.mistake() {
+        Some(mistake) => Err(Failure::Input(format!("error: {mistake}"))),
+        None => Ok(Some(options)),
+    }
+}
+
+/// Calls `run` with the requested threads, a progress bar and the journal.
+fn with_work<R>(
+    asked: &Compare,
+    terminal: &Terminal,
+    journal: &mut FileJournal<Drawn>,
+    run: impl FnOnce(&mut Work<'_>) -> Result<R, Failed>,
+) -> Result<R, Failure> {
+    let bar = StageProgress::new(terminal.shows_progress());
+    let progress = |what: &str, done, of| bar.set(what, done, of);
+    let jobs = asked.jobs.unwrap_or_default() as usize;
+    let stop = terminal.interrupt().flag();
+    run(&mut Work { jobs, progress: &progress, stop, over: &|| false, journal }).map_err(search_failure)
+}
+
+/// Everything that the runs depend on, as one line of JSON.
+fn request_key(base: &Scenario, variants: &[Variant], asked: &Compare) -> String {
+    let plans: Vec<(&str, &str)> =
+        variants.iter().map(|variant| (variant.name.as_str(), variant.plan.hash.as_str())).collect();
+    let mut question = json!({
+        "scenario": base.hash, "plans": plans, "seeds": asked.seeds, "confidence": asked.confidence,
+        "model": MODEL_VERSION, "program": env!("CARGO_PKG_VERSION"),
+    });
+    if asked.faults > 0 {
+        question["risk"] = json!([asked.kinds, asked.invariants, asked.bound, asked.mtbf.map(|mtbf| mtbf.as_nanos())]);
+    }
+    question.to_string()
+}
+
+/// The words of the command that reproduces this comparison.
+fn reproduce_command(asked: &Compare) -> Vec<String> {
+    let mut words = vec!["rollproof".to_owned(), "compare".to_owned()];
+    words.extend(plan::original_args(&asked.plan));
+    let mut option = |name: &str, value: String| {
+        if !value.is_empty() {
+            words.extend([name.to_owned(), value]);
+        }
+    };
+    option("--strategies", asked.strategies.join(","));
+    asked.vary.iter().for_each(|vary| option("--vary", vary.clone()));
+    option("--seeds", asked.seeds.to_string());
+    option("--confidence", asked.confidence.to_string());
+    if asked.faults > 0 {
+        option("--faults", asked.faults.to_string());
+        option("--kinds", asked.kinds.join(","));
+        option("--invariants", asked.invariants.join(","));
+        option("--mtbf", asked.mtbf.map(|mtbf| mtbf.to_string()).unwrap_or_default());
+        option("--bound", asked.bound.map(|bound| bound.to_string()).unwrap_or_default());
+    }
+    option("--write", asked.write.iter().map(|format| format.name).collect::<Vec<_>>().join(","));
+    words
+}
+
+/// Converts the validation errors of a scenario's variants into a command failure.
+pub(crate) fn validation_failure(refused: Refused) -> Failure {
+    Failure::Refused { text: format!("{refused:#}"), problems: refused.records() }
+}
+
+fn load_input(asked: &Compare, terminal: &Terminal) -> Result<ComparisonInput, Failure> {
+    asked.strategies.iter().try_for_each(|name| plan::check_strategy_name(name))?;
+    let source = Source::of(&asked.plan, terminal)?;
+    let mut request = Request::default();
+    (request.strategies, request.vary, request.load) = (asked.strategies.clone(), asked.vary.clone(), asked.plan.load);
+    // `--load` applies to the variants' own request rates, and `--strategies` takes precedence over `--strategy`.
+    let strategy = asked.plan.strategy.clone().filter(|_| asked.strategies.is_empty());
+    let mut plan = ScenarioArgs { load: None, strategy, ..asked.plan.clone() };
+    let base = source.scenario(&plan).or_else(|failure| {
+        // A setting that the scenario's own strategy rejects may be meant for the strategy of a variant.
+        (request.strategy_settings, plan.overrides) = plan.overrides.drain(..).partition(|it| is_strategy_setting(it));
+        match request.strategy_settings.is_empty() {
+            true => Err(failure),
+            false => source.scenario(&plan).map_err(|other| if asked.strategies.is_empty() { failure } else { other }),
+        }
+    })?;
+    let (grid, plans) = grid::expand(&base, &request).map_err(validation_failure)?;
+    if plans.len() < 2 {
+        let help = "choose what to compare with --strategies kops,gke-surge, with --vary app.web.replicas=2,4, or \
+                    with [[variant]] tables in the scenario";
+        return Err(Failure::Input(format!("error: `compare` needs at least two variants\n  help: {help}")));
+    }
+    let variants = grid.cells.iter().zip(plans).map(|(cell, plan)| Variant { name: cell.name.clone(), plan }).collect();
+    let base = match asked.plan.load {
+        Some(_) => source.scenario(&ScenarioArgs { load: asked.plan.load, ..plan })?,
+        None => base,
+    };
+    Ok(ComparisonInput { base, grid, variants })
+}
+
+/// Whether an override sets a key in `[strategy]` other than the name.
+fn is_strategy_setting(setting: &str) -> bool {
+    let path = setting.split_once('=').map_or(setting, |(path, _)| path).trim();
+    path.starts_with("strategy.") && !matches!(path, "strategy.name" | "strategy.hops")
+}
+
+fn from_shards(shards: &MergedShards<Drawn>) -> Result<ComparisonInput, Failure> {
+    let (base, plans) = shards.scenarios()?;
+    // Shards of earlier releases have no grid, but their stored command options always list the variant names.
+    let question: serde_json::Value = serde_json::from_str(shards.request()).unwrap_or_default();
+    let name = |index: usize| question["plans"][index][0].as_str().unwrap_or_default().to_owned();
+    let variants = plans.iter().enumerate().map(|(index, plan)| Variant { name: name(index), plan: plan.clone() });
+    Ok(ComparisonInput { base, grid: shards.grid().cloned().unwrap_or_default(), variants: variants.collect() })
+}
+
+/// Writes the files. `result.json` comes last, so that it exists only if all other files do.
+fn write_reports(folder: &OutputDir, found: &Comparison, asked: &Compare) -> Result<(), Failure> {
+    let defect = |error: DrawError| Failure::Internal { message: error.to_string(), seed: None };
+    let chart = |name: &str, svg: Result<String, DrawError>, png: Result<Vec<u8>, DrawError>| {
+        folder.write(&format!("{name}.svg"), svg.map_err(defect)?.as_bytes())?;
+        folder.write(&format!("{name}.png"), &png.map_err(defect)?)
+    };
+    folder.write("report.txt", compare_text::render(found, false).as_bytes())?;
+    chart("compare", compare_plot::svg(found), compare_plot::png(found))?;
+    chart("pairs", pairs_plot::svg(found), pairs_plot::png(found))?;
+    if let Some(heat_map) = HeatMap::of(found) {
+        chart("heat-map", heat_map.svg(), heat_map.png())?;
+    }
+    if let Some(pictures) = Pictures::of_comparison(found) {
+        chart("sweep", pictures.svg(), pictures.png())?;
+    }
+    let variants = OutputDir::create_subdir(folder.path(), VARIANTS_DIR)?;
+    for (index, row) in found.rows.iter().enumerate() {
+        variants.write(&format!("{:02}-{}.toml", index + 1, slug(&row.label)), row.document.as_bytes())?;
+    }
+    for format in &asked.write {
+        folder.write(format.file, (format.render)(found).map_err(defect)?.as_bytes())?;
+    }
+    folder.write("result.json", json::render(found).as_bytes())
+}

@@ -1,0 +1,97 @@
+//! `rollproof explain`: the causal chain of what a run or a proof found.
+
+use std::path::{Path, PathBuf};
+
+use rollproof::prove::explain::steps;
+use rollproof::prove::review;
+use rollproof::report::explain_text;
+use rollproof::report::safe::escaped;
+use rollproof::sim::outcome::LIMIT;
+use rollproof::{scenario, sim};
+use serde_json::{Value as Json, json};
+
+use super::run::run_failure;
+use crate::cli::args::{Args, Explain, OutputFormat};
+use crate::cli::exit::{Exit, Failure};
+use crate::cli::output::terminal::Terminal;
+use crate::cli::storage::files::read_text;
+
+/// Replays the run or counterexample saved in a result directory, and prints the events that led to each violation.
+pub(crate) fn explain(args: &Args, asked: &Explain, terminal: &mut Terminal) -> Result<Exit, Failure> {
+    let folder = if asked.result.is_dir() { asked.result.clone() } else { parent(&asked.result) };
+    let result = read(&folder.join("result.json"))?;
+    let found: Json =
+        serde_json::from_str(&result).map_err(|error| invalid_result_error(&folder, &error.to_string()))?;
+    let (file, at) = match found.get("counterexample") {
+        Some(Json::Object(_)) => ("counterexample.toml", &found["counterexample"]),
+        Some(_) => {
+            return Err(invalid_result_error(
+                &folder,
+                "this proof found no counterexample, so there is no failure to explain",
+            ));
+        }
+        None => ("scenario.toml", &found),
+    };
+    let (Some(seed), Some(digest)) = (at["seed"].as_u64(), at["digest"].as_str()) else {
+        return Err(invalid_result_error(
+            &folder,
+            "result.json lacks the `seed` or `digest` field needed to replay the run",
+        ));
+    };
+    let plan = scenario::load(&folder.join(file), &[], None)
+        .map_err(|refused| Failure::Refused { text: format!("{refused:#}"), problems: refused.records() })?;
+    let watch = sim::Watch { trace: true, progress: None, stop: Some(terminal.interrupt().flag()) };
+    let finished = review::run(&plan, seed, watch).map_err(|error| run_failure(&error, seed))?;
+    if finished.outcome.digest != digest {
+        let help = "the result was created by a different version of rollproof; run the scenario again";
+        return Err(invalid_result_error(
+            &folder,
+            &format!("the replay has digest {}, but the saved result has {digest}: {help}", finished.outcome.digest),
+        ));
+    }
+    let mut reasons = finished.outcome.reasons.clone();
+    // Caveats (input that is not simulated, assumed values) have no chain of events.
+    reasons.retain(|reason| !reason.is_caveat());
+    // A counterexample has a short time limit, so reaching it is irrelevant if an invariant was also violated.
+    if reasons.iter().any(|reason| reason.law != LIMIT) {
+        reasons.retain(|reason| reason.law != LIMIT);
+    }
+    let chains: Vec<_> = reasons
+        .into_iter()
+        .map(|reason| {
+            let steps = steps(&finished, &reason);
+            (reason, steps)
+        })
+        .collect();
+    let page = match args.output {
+        OutputFormat::Text => explain_text::render(&finished.outcome, &chains, terminal.appearance()),
+        OutputFormat::Json => {
+            let step = |step: &rollproof::prove::explain::Step| json!({ "depth": step.depth, "text": step.text, "reference": step.reference });
+            let chain = |(reason, steps): &(sim::outcome::Reason, Vec<_>)| {
+                let steps: Vec<Json> = steps.iter().map(step).collect();
+                json!({ "law": reason.law, "at_s": reason.at_s, "message": reason.message, "steps": steps })
+            };
+            let all: Vec<Json> = chains.iter().map(chain).collect();
+            let findings = &finished.outcome.findings;
+            format!(
+                "{:#}\n",
+                json!({ "schema": 1, "seed": seed, "digest": digest, "chains": all, "findings": findings })
+            )
+        }
+    };
+    terminal.print(&page)?;
+    Ok(Exit::Holds)
+}
+
+fn parent(path: &Path) -> PathBuf {
+    path.parent().map_or_else(PathBuf::new, Path::to_owned)
+}
+
+fn read(path: &Path) -> Result<String, Failure> {
+    read_text(path).map_err(|why| invalid_result_error(path, &why))
+}
+
+fn invalid_result_error(path: &Path, why: &str) -> Failure {
+    let help = "pass an output directory written by `rollproof run` or `rollproof prove`";
+    Failure::Input(format!("error: `{}`: {}\n  help: {help}", escaped(&path.to_string_lossy()), escaped(why)))
+}

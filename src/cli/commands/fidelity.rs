@@ -1,0 +1,117 @@
+//! `rollproof fidelity`: compares the simulator's predictions with measurements from real clusters.
+
+use std::path::Path;
+
+use rollproof::fidelity::experiments::{self, CATALOG};
+use rollproof::fidelity::line::{Line, Problem, Unreadable, read};
+use rollproof::fidelity::report::Fidelity as Found;
+use rollproof::fidelity::{self, Failed, MEASURED, Work};
+use rollproof::report::safe::escaped;
+use rollproof::report::{fidelity_plot, fidelity_text, json};
+
+use crate::cli::args::{Args, Fidelity};
+use crate::cli::exit::{Exit, Failure};
+use crate::cli::output::output;
+use crate::cli::output::progress::CountProgress;
+use crate::cli::output::terminal::Terminal;
+use crate::cli::storage::files::{OutputDir, read_text};
+
+/// Simulates the measured experiments, writes the result directory and prints the comparison.
+pub(crate) fn fidelity(args: &Args, asked: &Fidelity, terminal: &mut Terminal) -> Result<Exit, Failure> {
+    if let Some(only) = asked.only.as_deref().filter(|only| experiments::find(only).is_none()) {
+        let names: Vec<&str> = CATALOG.iter().map(|experiment| experiment.name).collect();
+        let help = format!("valid experiments: {}", names.join(", "));
+        return Err(Failure::unknown("experiment", only, &help));
+    }
+    let mut lines = read_measurements(&asked.measured).map_err(|unreadable| input_failure(&unreadable))?;
+    lines.retain(|line| asked.only.as_ref().is_none_or(|only| line.experiment == *only));
+    let (cases, left_out) = fidelity::known_cases(lines).map_err(|unreadable| input_failure(&unreadable))?;
+    if cases.is_empty() && !left_out.is_empty() {
+        return Err(input_failure(&Unreadable(left_out)));
+    }
+    for problem in &left_out {
+        terminal.note(&escaped(&format!("skipped measurement at {}: {}", problem.place, problem.what)));
+    }
+    if cases.is_empty() {
+        return Err(Failure::Input(
+            "error: there are no measurements for the selected experiment\n  help: omit --only, or pass other files \
+             with --measured"
+                .to_owned(),
+        ));
+    }
+    let progress = CountProgress::new("simulating", terminal.shows_progress());
+    let jobs = asked.jobs.unwrap_or_default() as usize;
+    let told = |done, of| progress.set(done, of);
+    let stop = Some(terminal.interrupt().flag());
+    let work = Work { seeds: asked.seeds, jobs, progress: &told, stop };
+    // Include the built-in published reports only when neither `--measured` nor `--only` is given.
+    let public = asked.measured.is_empty() && asked.only.is_none();
+    let found = fidelity::compare(&cases, public, work).map_err(to_failure)?;
+    drop(progress);
+    let written = OutputDir::create_subdir(&asked.out, "fidelity").and_then(|folder| {
+        write_reports(&folder, &found)?;
+        terminal.note(&format!("written: {}", escaped(&folder.path().to_string_lossy())));
+        Ok(())
+    });
+    let page = |on: &Terminal| fidelity_text::render(&found, on.appearance());
+    output::print_result((args, terminal), &found, page, written)?;
+    Ok(match (found.fits, found.rows.judged) {
+        (true, _) => Exit::Holds,
+        (false, 0) => Exit::Undecided,
+        (false, _) => Exit::Refuted,
+    })
+}
+
+/// Reads the measurements in `files`, or the built-in ones if `files` is empty.
+fn read_measurements(files: &[std::path::PathBuf]) -> Result<Vec<Line>, Unreadable> {
+    let given = files.iter().map(|path| (path_string(path), read_file(path)));
+    let own = MEASURED.iter().map(|(name, text)| ((*name).to_owned(), Ok((*text).to_owned())));
+    let texts: Vec<(String, Result<String, Problem>)> = if files.is_empty() { own.collect() } else { given.collect() };
+    let (mut lines, mut problems) = (Vec::new(), Vec::new());
+    for (name, text) in texts {
+        match text.map_err(|problem| Unreadable(vec![problem])).and_then(|text| read(&name, &text)) {
+            Ok(more) => lines.extend(more),
+            Err(Unreadable(more)) => problems.extend(more),
+        }
+    }
+    if problems.is_empty() { Ok(lines) } else { Err(Unreadable(problems)) }
+}
+
+fn path_string(path: &Path) -> String {
+    path.to_string_lossy().into_owned()
+}
+
+fn read_file(path: &Path) -> Result<String, Problem> {
+    let problem = |what: String| {
+        Problem::new(&path_string(path), what, "pass a readable file of measurements, with one JSON object per line")
+    };
+    read_text(path).map_err(problem)
+}
+
+fn input_failure(unreadable: &Unreadable) -> Failure {
+    let safe: Vec<String> = unreadable.to_string().lines().map(|line| escaped(line).into_owned()).collect();
+    Failure::Input(safe.join("\n"))
+}
+
+fn to_failure(failed: Failed) -> Failure {
+    match failed {
+        Failed::NoScenario { .. } => Failure::Input(format!("error: {failed}")),
+        Failed::Broken { seed, .. } => Failure::Internal { message: failed.to_string(), seed: Some(seed) },
+        Failed::Stopped => {
+            Failure::Interrupted("the comparison with measurements did not finish; nothing was written".to_owned())
+        }
+        Failed::Threads(_) => Failure::Internal { message: failed.to_string(), seed: None },
+    }
+}
+
+/// Writes the charts and reports. `result.json` comes last, so that it exists only if all other files do.
+fn write_reports(folder: &OutputDir, found: &Found) -> Result<(), Failure> {
+    let defect = |error: fidelity_plot::DrawError| Failure::Internal { message: error.to_string(), seed: None };
+    for family in &found.families {
+        let svg = fidelity_plot::svg(family).map_err(defect)?;
+        folder.write(&format!("{}.svg", family.name), svg.as_bytes())?;
+        folder.write(&format!("{}.png", family.name), &fidelity_plot::png(family).map_err(defect)?)?;
+    }
+    folder.write("report.txt", fidelity_text::render(found, false).as_bytes())?;
+    folder.write("result.json", json::render(found).as_bytes())
+}

@@ -1,0 +1,62 @@
+//! `rollproof import`: converts manifests into a scenario on stdout, with warnings and a summary on stderr.
+
+use rollproof::import::{self, GATHER, Imported, Options, Wanted};
+use rollproof::report::formats::reproduce;
+use rollproof::report::json;
+use rollproof::scenario;
+
+use crate::cli::args::{Args, Import, OutputFormat};
+use crate::cli::exit::{Exit, Failure};
+use crate::cli::input::manifests;
+use crate::cli::input::stdin;
+use crate::cli::output::terminal::Terminal;
+
+/// Imports the manifests, prints the scenario, and validates it as any other command would.
+pub(crate) fn import(args: &Args, asked: &Import, terminal: &mut Terminal) -> Result<Exit, Failure> {
+    if asked.print_command {
+        let command = kubectl_export_command(asked, terminal)?;
+        terminal.print(&format!("{command}\n"))?;
+        return Ok(Exit::Holds);
+    }
+    let imported = import_manifests(asked, terminal)?;
+    imported.messages.iter().for_each(|message| terminal.note(&message.to_string()));
+    terminal.note(&imported.summary());
+    match args.output {
+        OutputFormat::Text => terminal.print(&imported.scenario)?,
+        OutputFormat::Json => terminal.print(&json::render(&imported.json()))?,
+    }
+    // Validate after printing: error locations refer to the printed text, which the user may want to fix.
+    match scenario::parse("<imported>", &imported.scenario, &[], None) {
+        Err(refused) => return Err(Failure::Input(format!("{refused:#}"))),
+        Ok(sound) if !sound.warnings.is_empty() => terminal.note(&format!("{:#}", sound.warnings)),
+        Ok(_) => {}
+    }
+    let doubtful = imported.counts.guessed + imported.counts.lost + imported.messages.len();
+    if asked.strict && doubtful > 0 {
+        terminal.note("--strict failed: the import has warnings, assumed values or fields that are not simulated");
+        return Ok(Exit::Refuted);
+    }
+    Ok(Exit::Holds)
+}
+
+fn kubectl_export_command(asked: &Import, terminal: &Terminal) -> Result<String, Failure> {
+    let Some(context) = &asked.sources.context else { return Ok(GATHER.to_owned()) };
+    let words = import::gather_command(context, terminal.interrupt().flag());
+    words.map(|words| reproduce(&words)).map_err(|error| manifests::to_failure(&error, terminal))
+}
+
+fn import_manifests(asked: &Import, terminal: &Terminal) -> Result<Imported, Failure> {
+    let paths: Vec<_> = asked.paths.iter().chain(&asked.filename).cloned().collect();
+    let bytes = if paths.iter().any(|path| path.as_os_str() == "-") { stdin::read(terminal)? } else { Vec::new() };
+    let wanted = Wanted {
+        namespaces: asked.namespace.clone(),
+        selector: asked.selector.clone(),
+        exclude: asked.exclude.clone(),
+    };
+    let options = Options { to: asked.to.clone(), strategy: asked.strategy.clone(), wanted };
+    let unusable = |unusable: import::Unusable| Failure::Input(unusable.to_string());
+    let mut input = manifests::input(paths, &asked.sources);
+    input.exclude.clone_from(&asked.exclude);
+    let files = manifests::read(&input, &bytes, terminal)?;
+    import::import(&files, &options).map_err(unusable)
+}

@@ -1,0 +1,73 @@
+//! `rollproof init`: creates a starter scenario file.
+
+use std::fs;
+use std::path::Path;
+
+use rollproof::report::formats::reproduce;
+use rollproof::report::safe::escaped;
+use rollproof::scenario::shipped;
+
+use crate::cli::args::Init;
+use crate::cli::exit::{Exit, Failure, unknown_name_error};
+use crate::cli::output::terminal::Terminal;
+use crate::cli::storage::files::{OutputDir, is_taken};
+
+/// The starter scenario, with the most commonly changed keys. `tests/command/cli.rs` checks the claims in its comments.
+const STARTER_SCENARIO: &str = include_str!("first.toml");
+
+/// Writes or prints the starter scenario, and suggests the next command.
+pub(crate) fn init(asked: &Init, terminal: &mut Terminal) -> Result<Exit, Failure> {
+    let text = match &asked.from {
+        None => STARTER_SCENARIO,
+        Some(name) => match shipped::find(name) {
+            Some(one) => one.text,
+            None => {
+                return Err(unknown_name_error(
+                    "built-in scenario",
+                    name,
+                    shipped::meant(name),
+                    "rollproof list scenarios",
+                ));
+            }
+        },
+    };
+    if asked.file == Path::new("-") {
+        terminal.print(text)?;
+        return Ok(Exit::Holds);
+    }
+    create_file(&asked.file, text)?;
+    let run = ["rollproof", "run", &asked.file.to_string_lossy()].map(str::to_owned);
+    terminal.note(&format!("written: {}", escaped(&asked.file.to_string_lossy())));
+    terminal.note(&format!("next:    {}", escaped(&reproduce(&run))));
+    Ok(Exit::Holds)
+}
+
+/// Fails if the path already exists.
+pub(crate) fn check_not_exists(file: &Path) -> Result<(), Failure> {
+    if !is_taken(file) {
+        return Ok(());
+    }
+    let (what, help) = match file.is_dir() {
+        true => {
+            ("already exists and is a directory", "choose a path for the new scenario file that does not exist yet")
+        }
+        false => ("already exists", "choose another name for the new scenario file, or delete the existing file"),
+    };
+    Err(Failure::Input(format!("error: `{}` {what}\n  help: {help}", escaped(&file.to_string_lossy()))))
+}
+
+/// Creates a file and its parent directories. Never replaces an existing file.
+pub(crate) fn create_file(file: &Path, text: &str) -> Result<(), Failure> {
+    check_not_exists(file)?;
+    let shown = file.to_string_lossy();
+    let Some(name) = file.file_name().and_then(|name| name.to_str()) else {
+        return Err(Failure::Input(format!("error: `{}` is not a valid file name", escaped(&shown))));
+    };
+    let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    fs::create_dir_all(folder).map_err(|error| Failure::output(folder, &error))?;
+    OutputDir::existing(folder).create(name, text.as_bytes()).map_err(|failure| match failure {
+        // Name the requested file, not the temporary one.
+        Failure::Output { reason, .. } => Failure::output(file, &reason),
+        other => other,
+    })
+}

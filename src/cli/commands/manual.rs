@@ -1,0 +1,39 @@
+//! `rollproof completions` and `rollproof man`: shell completions and man pages, generated from the clap definitions.
+
+use clap::CommandFactory;
+use clap_complete::{Shell, generate};
+use clap_mangen::Man;
+
+use crate::cli::args::Args;
+use crate::cli::exit::{Exit, Failure};
+use crate::cli::output::terminal::Terminal;
+
+/// Prints the completion script for a shell.
+pub(crate) fn completions(shell: Shell, terminal: &mut Terminal) -> Result<Exit, Failure> {
+    let mut script = Vec::new();
+    generate(shell, &mut Args::command(), "rollproof", &mut script);
+    terminal.print(&String::from_utf8_lossy(&script))?;
+    Ok(Exit::Holds)
+}
+
+/// Prints the man page for rollproof, or for the subcommand `of`.
+pub(crate) fn man(of: Option<&str>, terminal: &mut Terminal) -> Result<Exit, Failure> {
+    let mut all = Args::command();
+    // Propagate the global options to the subcommands.
+    all.build();
+    let command = match of {
+        None => all,
+        Some(name) => match all.find_subcommand(name) {
+            Some(found) => found.clone(),
+            None => {
+                let names: Vec<&str> = all.get_subcommands().map(clap::Command::get_name).collect();
+                let help = format!("valid commands: {}", names.join(", "));
+                return Err(Failure::unknown("command", name, &help));
+            }
+        },
+    };
+    let mut page = Vec::new();
+    Man::new(command).render(&mut page).map_err(|error| Failure::output("<stdout>", &error))?;
+    terminal.print(&String::from_utf8_lossy(&page))?;
+    Ok(Exit::Holds)
+}

@@ -1,0 +1,72 @@
+//! `rollproof merge`: combines the shards of a proof or comparison into the result that one process would produce.
+//!
+//! The original command resumes from the shards' journals and runs whatever they lack. A missing shard is an error.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use rollproof::report::formats::reproduce;
+use rollproof::report::safe::escaped;
+
+use super::compare::compare_with;
+use super::prove::prove_with;
+use crate::cli::args::{self, Args, Command, Merge};
+use crate::cli::exit::{Exit, Failure};
+use crate::cli::output::terminal::Terminal;
+use crate::cli::storage::shard::{self, CompletedShard, METADATA_FILE, MergedShards, describe_difference};
+
+/// Checks that the shards are complete and belong together, then resumes their command from their results.
+pub(crate) fn merge(args: &Args, asked: &Merge, terminal: &mut Terminal) -> Result<Exit, Failure> {
+    let parts = shard::find(&asked.parts)?;
+    let Some(first) = parts.first() else {
+        let help = "pass the --out directories of `rollproof prove --shard K/N` or `rollproof compare --shard K/N`";
+        return Err(Failure::Input(format!(
+            "error: no completed shard found in the given directories\n  help: {help}"
+        )));
+    };
+    if let Some(other) = parts.iter().find(|part| part.question != first.question || part.note.of != first.note.of) {
+        return Err(Failure::Input(mismatch_error(first, other)));
+    }
+    if let Some(missing) = missing_shards_error(&parts) {
+        return Err(Failure::Input(missing));
+    }
+    let mut words = first.note.words.clone();
+    words.extend(["--out".to_owned(), asked.out.to_string_lossy().into_owned()]);
+    words.extend(asked.jobs.map(|jobs| format!("--jobs={jobs}")));
+    match args::parse_stored(words).map(|stored| stored.command) {
+        Ok(Command::Prove(prove)) => prove_with(args, &prove, Some(MergedShards::of(&parts)?), terminal),
+        Ok(Command::Compare(compare)) => compare_with(args, &compare, Some(MergedShards::of(&parts)?), terminal),
+        Ok(_) | Err(_) => Err(shard::damaged_file_error(&first.folder.join(METADATA_FILE))),
+    }
+}
+
+/// If any shards are missing, an error message that lists them and gives the command to run the first missing shard.
+fn missing_shards_error(parts: &[CompletedShard]) -> Option<String> {
+    let first = parts.first()?;
+    let there: BTreeSet<u32> = parts.iter().map(|part| part.note.part).collect();
+    let missing: Vec<String> =
+        (1..=first.note.of).filter(|part| !there.contains(part)).map(|part| part.to_string()).collect();
+    let shard = format!("{}/{}", missing.first()?, first.note.of);
+    let out = first.folder.ancestors().nth(2).filter(|out| *out != Path::new("")).unwrap_or(Path::new("."));
+    let more = ["--shard", &shard, "--out", &out.to_string_lossy()].map(str::to_owned);
+    Some(format!(
+        "error: missing shards (of {} in total): {}\n  help: run each missing shard, starting with `{}`",
+        first.note.of,
+        missing.join(", "),
+        escaped(&reproduce(&[first.note.words.as_slice(), &more].concat()))
+    ))
+}
+
+/// The error message for two shards that do not belong together.
+fn mismatch_error(first: &CompletedShard, other: &CompletedShard) -> String {
+    let why = match first.question == other.question {
+        true => format!("the total shard counts differ ({} and {})", first.note.of, other.note.of),
+        false => describe_difference(&first.question, &other.question),
+    };
+    format!(
+        "error: cannot merge shards `{}` and `{}`: {why}\n  help: all shards must use the same scenario, options, \
+         shard count and rollproof version",
+        escaped(&first.folder.to_string_lossy()),
+        escaped(&other.folder.to_string_lossy()),
+    )
+}

@@ -1,0 +1,18 @@
+//! The subcommands of `rollproof`.
+
+pub(super) mod advise;
+pub(super) mod catalogue;
+pub(super) mod check;
+pub(super) mod compare;
+pub(super) mod explain;
+pub(super) mod fidelity;
+pub(super) mod import;
+pub(super) mod init;
+pub(super) mod lab;
+mod lab_status;
+pub(super) mod manual;
+pub(super) mod merge;
+pub(super) mod prove;
+pub(super) mod rare;
+pub(super) mod run;
+pub(super) mod verify;

@@ -1,0 +1,288 @@
+//! `rollproof prove`: searches seeds and faults, and writes the report, proof certificate and any counterexample.
+
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use rollproof::fault::FaultEntry;
+use rollproof::prove::certificate::CertificateFile;
+use rollproof::prove::risk::FailureRate;
+use rollproof::prove::search::Course;
+use rollproof::prove::{self, Ask, Failed, Manner, Proof, Reach, Work, ask};
+use rollproof::report::formats::{self, Found, Origin};
+use rollproof::report::safe::escaped;
+use rollproof::report::sweep_plot::{DrawError, Pictures};
+use rollproof::report::text::Style;
+use rollproof::report::{json, prove_text, quiet_plot, risk_plot};
+use rollproof::scenario::{self, Scenario};
+use rollproof::sim::MODEL_VERSION;
+use serde_json::json;
+
+use super::advise;
+use crate::cli::args::{Args, OutputFormat, Prove};
+use crate::cli::exit::{Exit, Failure, search_failure};
+use crate::cli::input::plan::{self, load};
+use crate::cli::output::output;
+use crate::cli::output::progress::StageProgress;
+use crate::cli::output::stages::{NotifyingJournal, StageTotals};
+use crate::cli::output::terminal::Terminal;
+use crate::cli::storage::baseline;
+use crate::cli::storage::files::{OutputDir, write_extra_formats};
+use crate::cli::storage::index;
+use crate::cli::storage::journal::{FileJournal, StoredBatch};
+use crate::cli::storage::shard::{self, MergedShards};
+
+/// Name of the counterexample's scenario file in the result directory.
+const COUNTEREXAMPLE_FILE: &str = "counterexample.toml";
+
+/// How often to check the time budget and the Ctrl-C flag.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Runs the proof, writes its directory and prints the result.
+pub(crate) fn prove(args: &Args, asked: &Prove, terminal: &mut Terminal) -> Result<Exit, Failure> {
+    prove_with(args, asked, None, terminal)
+}
+
+/// Runs the proof, continuing from the merged shards in `joined`, if any.
+pub(crate) fn prove_with(
+    args: &Args,
+    asked: &Prove,
+    joined: Option<MergedShards<StoredBatch>>,
+    terminal: &mut Terminal,
+) -> Result<Exit, Failure> {
+    let ask = build_request(asked)?;
+    let plan = match &joined {
+        Some(joined) => joined.scenarios()?.0,
+        None => load(&asked.plan, terminal)?,
+    };
+    if !plan.warnings.is_empty() {
+        terminal.note(&format!("{:#}", plan.warnings));
+    }
+    baseline::check_usable(asked, &plan, &ask)?;
+    let question = request_key(&plan, &ask, search_options(asked));
+    let found = joined.map(|joined| joined.into_results(&question, terminal)).transpose()?;
+    let name = format!("prove-{}", &blake3::hash(question.as_bytes()).to_hex()[..8]);
+    let name = shard::folder_name(name, asked.shard);
+    let folder = OutputDir::for_search(&asked.out, &plan.name, &plan.hash, &name);
+    let mut journal = FileJournal::open(folder.as_ref().map(OutputDir::path), &question, asked.shard.is_some())?;
+    output::warn_if_unwritable(terminal, journal.write_status());
+    journal.set_shard_results(found.unwrap_or_default());
+    if journal.count() > 0 {
+        terminal.note(&format!("resuming an earlier proof; batches of runs already completed: {}", journal.count()));
+    }
+    let folder = folder.and_then(|folder| {
+        folder.write(plan::SAVED_SCENARIO_FILE, scenario::document(&plan).as_bytes()).map(|()| folder)
+    });
+    let mut proof = search(&plan, &ask, asked, terminal, &mut journal)?;
+    if let Some(part) = asked.shard {
+        let words = prove_command(&plan::original_args(&asked.plan), asked);
+        let done = format!("{} batches of runs", proof.batches.len());
+        return shard::finish(&folder?, &shard::ShardMetadata::new(part, words, &[&plan]), &done, terminal);
+    }
+    if let Some(mtbf) = asked.mtbf {
+        proof.risks.assume(FailureRate::MtbfS(mtbf.as_secs_f64()));
+    }
+    // Suggest fixes only for a counterexample without faults. Otherwise the fix depends on the fault.
+    if let Some(found) = proof.counterexample.as_ref().filter(|found| found.faults == 0) {
+        let tally = &proof.stages[0].tally;
+        let of_one = tally.events / tally.runs.max(1);
+        proof.next = advise::suggest_fixes(&plan, (found.plans_own.seed, of_one), terminal);
+    }
+    let written = journal
+        .write_status()
+        .and(folder)
+        .and_then(|folder| write_result_dir(&folder, (&plan, &ask), asked, &proof, terminal));
+    let style = Style { color: terminal.color(), command: written.clone().unwrap_or_default() };
+    let judge = if asked.update_baseline { baseline::update } else { baseline::compare };
+    let judged = written.and_then(|_| asked.baseline.as_ref().map(|file| judge(file, &proof)).transpose());
+    let page = |on: &Terminal| prove_text::render_within(&proof, &style, on.columns().unwrap_or(80));
+    output::print_result((args, terminal), &proof, page, judged.as_ref().map(drop).map_err(Failure::clone))?;
+    let Some(judged) = judged? else { return Ok(proof.verdict.into()) };
+    for line in &judged.lines {
+        match args.output {
+            OutputFormat::Text => terminal.print(&format!("BASELINE  {line}\n"))?,
+            OutputFormat::Json => terminal.note(line),
+        }
+    }
+    Ok(judged.exit)
+}
+
+/// Writes the result directory, and returns the command that replays its counterexample.
+fn write_result_dir(
+    folder: &OutputDir,
+    (plan, ask): (&Scenario, &Ask),
+    asked: &Prove,
+    proof: &Proof,
+    terminal: &Terminal,
+) -> Result<Vec<String>, Failure> {
+    folder.write("certificate.json", json::render(&CertificateFile::new(plan, ask, proof)).as_bytes())?;
+    let words = plan::reproduce_args(&asked.plan, folder);
+    let origin = Origin {
+        path: &plan::origin_path(&asked.plan, folder),
+        command: &formats::reproduce(&prove_command(&words, asked)),
+    };
+    write_extra_formats(folder, &asked.write, Found::Proof(proof), origin)?;
+    let plain = Style { color: false, command: replay_command(folder, proof) };
+    write_reports(folder, proof, &plain)?;
+    index::update(&asked.out)?;
+    terminal.note(&format!("written: {}", escaped(&folder.path().to_string_lossy())));
+    Ok(plain.command)
+}
+
+fn unknown_name(error: &dyn std::fmt::Display, nearest: Option<&str>, list: &str) -> Failure {
+    let help = nearest.map_or_else(
+        || format!("run `rollproof list {list}` to see the valid names"),
+        |name| format!("did you mean `{name}`?"),
+    );
+    Failure::Input(format!("error: {}\n  help: {help}", escaped(&error.to_string())))
+}
+
+/// Resolves the names and sets of `--kinds`.
+pub(crate) fn fault_kinds(names: &[String]) -> Result<Vec<&'static FaultEntry>, Failure> {
+    ask::kinds(names).map_err(|error| unknown_name(&error, error.nearest, "faults"))
+}
+
+/// Resolves the names of `--invariants`. `None` if no name is given, which selects the objective's invariants.
+pub(crate) fn invariants(names: &[String]) -> Result<Option<Vec<&'static str>>, Failure> {
+    let laws = ask::laws(names).map_err(|error| unknown_name(&error, error.nearest, "invariants"))?;
+    Ok((!laws.is_empty()).then_some(laws))
+}
+
+fn build_request(asked: &Prove) -> Result<Ask, Failure> {
+    let ask = Ask {
+        faults: asked.faults,
+        kinds: fault_kinds(&asked.kinds)?,
+        laws: invariants(&asked.laws)?,
+        seeds: asked.seeds,
+        bound: asked.bound,
+        confidence: asked.confidence,
+        statics: !asked.no_static,
+        faults_per_hour: asked.faults_per_hour,
+    };
+    match ask.mistake() {
+        Some(mistake) => Err(Failure::Input(format!("error: {mistake}"))),
+        None => Ok(ask),
+    }
+}
+
+fn search_options(asked: &Prove) -> Manner {
+    Manner {
+        reach: if asked.all { Reach::Every } else { Reach::Classes },
+        fail_fast: asked.fail_fast,
+        part: asked.shard,
+    }
+}
+
+/// Everything that the proof's result depends on, as one line of JSON.
+fn request_key(plan: &Scenario, ask: &Ask, manner: Manner) -> String {
+    let kinds: Vec<&str> = ask.kinds.iter().map(|kind| kind.entry.name).collect();
+    json!({
+        "scenario": plan.hash, "model": MODEL_VERSION, "program": env!("CARGO_PKG_VERSION"),
+        "faults": ask.faults, "kinds": kinds, "laws": ask.laws, "seeds": ask.seeds, "bound": ask.bound,
+        "confidence": ask.confidence, "static": ask.statics,
+        "faults_per_hour": ask.faults_per_hour, "all": manner.reach == Reach::Every, "fail_fast": manner.fail_fast,
+        "course": Course::NEWEST as u32,
+    })
+    .to_string()
+}
+
+/// Sets a flag when dropped, including during a panic.
+struct SetOnDrop<'f>(&'f AtomicBool);
+
+impl Drop for SetOnDrop<'_> {
+    fn drop(&mut self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}
+
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the time budget needs the wall clock; the report says what was not run when it expired"
+)]
+fn search(
+    plan: &Scenario,
+    ask: &Ask,
+    asked: &Prove,
+    terminal: &Terminal,
+    journal: &mut FileJournal<StoredBatch>,
+) -> Result<Proof, Failure> {
+    let progress = StageProgress::new(terminal.shows_progress());
+    let stages = StageTotals::of(ask);
+    let told = |what: &str, done, of| {
+        let (what, done, of) = stages.adjust_progress(what, done, of);
+        progress.set(what, done, of);
+    };
+    let journal = &mut NotifyingJournal { journal, told: &progress };
+    let (begun, interrupt) = (Instant::now(), terminal.interrupt());
+    let over = || !interrupt.is_set() && asked.time_budget.is_some_and(|budget| begun.elapsed() >= budget);
+    let jobs = asked.jobs.unwrap_or_default() as usize;
+    let (stop, done) = (AtomicBool::new(false), AtomicBool::new(false));
+    std::thread::scope(|scope| {
+        // Runs poll a single stop flag, which this thread sets on Ctrl-C or when the time budget expires.
+        scope.spawn(|| {
+            while !done.load(Ordering::Relaxed) {
+                stop.fetch_or(interrupt.is_set() || over(), Ordering::Relaxed);
+                std::thread::sleep(POLL_INTERVAL);
+            }
+        });
+        let _watched = SetOnDrop(&done);
+        let mut work = Work { jobs, progress: &told, stop: &stop, over: &over, journal };
+        prove::prove_within(plan, ask, search_options(asked), &mut work).map_err(|failed| match failed {
+            Failed::Stopped => {
+                Failure::Interrupted("progress is saved; run the same command again to resume the proof".to_owned())
+            }
+            failed => search_failure(failed),
+        })
+    })
+}
+
+/// The command that replays the counterexample. Empty if there is none.
+fn replay_command(folder: &OutputDir, proof: &Proof) -> Vec<String> {
+    let Some(found) = &proof.counterexample else { return Vec::new() };
+    let file: &Path = &folder.path().join(COUNTEREXAMPLE_FILE);
+    ["rollproof", "run", &file.to_string_lossy(), "--seed", &found.seed.to_string()].map(str::to_owned).to_vec()
+}
+
+/// The command that repeats this proof. `plan` holds the arguments that select the scenario.
+fn prove_command(plan: &[String], asked: &Prove) -> Vec<String> {
+    let mut words = vec!["rollproof".to_owned(), "prove".to_owned()];
+    words.extend_from_slice(plan);
+    let mut option = |name: &str, value: String| words.extend([name.to_owned(), value]);
+    option("--faults", asked.faults.to_string());
+    option("--kinds", asked.kinds.join(","));
+    if !asked.laws.is_empty() {
+        option("--laws", asked.laws.join(","));
+    }
+    option("--seeds", asked.seeds.to_string());
+    option("--bound", asked.bound.to_string());
+    option("--confidence", asked.confidence.to_string());
+    asked.faults_per_hour.iter().for_each(|rate| option("--faults-per-hour", rate.to_string()));
+    asked.mtbf.iter().for_each(|mtbf| option("--mtbf", mtbf.to_string()));
+    for (given, flag) in [(asked.all, "--all"), (asked.fail_fast, "--fail-fast"), (asked.no_static, "--no-static")] {
+        words.extend(given.then(|| flag.to_owned()));
+    }
+    words
+}
+
+/// Writes the counterexample, report and charts. `result.json` comes last, so that it exists only if all other files
+/// do.
+fn write_reports(folder: &OutputDir, proof: &Proof, style: &Style) -> Result<(), Failure> {
+    if let Some(found) = &proof.counterexample {
+        folder.write(COUNTEREXAMPLE_FILE, found.scenario.as_bytes())?;
+    }
+    folder.write("report.txt", prove_text::render(proof, style).as_bytes())?;
+    let defect = |error: DrawError| Failure::Internal { message: error.to_string(), seed: None };
+    if !proof.quiet_day.is_empty() {
+        folder.write("ordinary-day.svg", quiet_plot::svg(proof).map_err(defect)?.as_bytes())?;
+        folder.write("ordinary-day.png", &quiet_plot::png(proof).map_err(defect)?)?;
+    }
+    if risk_plot::has_marks(proof) {
+        folder.write("risk.svg", risk_plot::svg(proof).map_err(defect)?.as_bytes())?;
+        folder.write("risk.png", &risk_plot::png(proof).map_err(defect)?)?;
+    }
+    if let Some(pictures) = Pictures::of_proof(proof) {
+        folder.write("sweep.svg", pictures.svg().map_err(defect)?.as_bytes())?;
+        folder.write("sweep.png", &pictures.png().map_err(defect)?)?;
+    }
+    folder.write("result.json", json::render(proof).as_bytes())
+}

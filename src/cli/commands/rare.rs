@@ -1,0 +1,59 @@
+//! `rollproof rare`: estimates the probability of a failure that is too rare for plain random sampling.
+
+use rollproof::prove::rare::{Distance, NoDistance, RareAsk, estimate, has_rates};
+use rollproof::prove::{NoJournal, Work};
+use rollproof::report::safe::escaped;
+use rollproof::report::{json, rare_text};
+
+use crate::cli::args::{Args, OutputFormat, Rare};
+use crate::cli::exit::{Exit, Failure, search_failure};
+use crate::cli::input::plan::load;
+use crate::cli::output::progress::StageProgress;
+use crate::cli::output::terminal::Terminal;
+
+/// Estimates the probability of the requested failure and prints the result.
+pub(crate) fn rare(args: &Args, asked: &Rare, terminal: &mut Terminal) -> Result<Exit, Failure> {
+    let plan = load(&asked.plan, terminal)?;
+    if !plan.warnings.is_empty() {
+        terminal.note(&format!("{:#}", plan.warnings));
+    }
+    if let Some(gap) = plan.gaps.iter().find(|gap| !gap.accepted) {
+        return Err(Failure::Undecided(format!(
+            "part of the input is not simulated: {}; fix it, or ignore it with --accept {}",
+            gap.message, gap.id
+        )));
+    }
+    let distance = Distance::named(&asked.of, &plan).map_err(|none| {
+        let help = match &none {
+            NoDistance::Unknown { nearest: Some(meant), .. } => format!("did you mean `{}`?", escaped(meant)),
+            NoDistance::Unknown { nearest: None, .. } => {
+                "use --of etcd-quorum, or --of ready:NAME with the name of a workload".to_owned()
+            }
+            NoDistance::Hidden { .. } => {
+                "use --of ready:NAME to estimate the probability that workload NAME has no Ready pod".to_owned()
+            }
+        };
+        Failure::Input(format!("error: {}\n  help: {help}", escaped(&none.to_string())))
+    })?;
+    if !has_rates(&plan) {
+        let help = "add a [[fault]] with a mean time between failures, such as target = \"each\", every = \"90d\"";
+        return Err(Failure::Input(format!(
+            "error: `rare` needs a randomly recurring fault, but no fault in this scenario sets `every`\n  help: \
+             {help}"
+        )));
+    }
+    let Rare { effort, replicates, confidence, bound, .. } = *asked;
+    let ask = RareAsk { distance, effort, replicates, confidence, bound };
+    let progress = StageProgress::new(terminal.shows_progress());
+    let told = |what: &str, done, of| progress.set(what, done, of);
+    let stop = terminal.interrupt().flag();
+    let jobs = asked.jobs.unwrap_or_default() as usize;
+    let mut work = Work { jobs, progress: &told, stop, over: &|| false, journal: &mut NoJournal };
+    let estimated = estimate(&plan, &ask, &mut work).map_err(search_failure)?;
+    drop(progress);
+    match args.output {
+        OutputFormat::Json => terminal.print(&json::render(&estimated))?,
+        OutputFormat::Text => terminal.print_report(&rare_text::render_estimate(&estimated, terminal.appearance()))?,
+    }
+    Ok(estimated.found.verdict.into())
+}

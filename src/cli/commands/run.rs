@@ -1,0 +1,195 @@
+//! `rollproof run`: simulates a scenario with one seed, and writes the report and result directory.
+
+use rollproof::prove::review;
+use rollproof::report::figures::clock;
+use rollproof::report::formats::{Found, Origin, reproduce};
+use rollproof::report::text::{Read, Style};
+use rollproof::report::{json, text, timeline};
+use rollproof::scenario::Scenario;
+use rollproof::sim::outcome::Verdict;
+use rollproof::world::cluster::begin::NeverHealthy;
+use rollproof::{scenario, sim};
+
+use super::advise;
+use crate::cli::args::{Args, Run};
+use crate::cli::exit::{Exit, Failure};
+use crate::cli::input::plan::{self, load};
+use crate::cli::output::output;
+use crate::cli::output::progress::RunSpinner;
+use crate::cli::output::terminal::Terminal;
+use crate::cli::storage::files::{OutputDir, write_extra_formats};
+use crate::cli::storage::index;
+
+/// Above this many pods, tracing is off unless `--write` is given. At about 2 KB per pod, a trace would take gigabytes.
+const MAX_TRACED_PODS: u64 = 500_000;
+
+/// Simulates one seed, writes the result directory and prints the result.
+pub(crate) fn run(args: &Args, run: &Run, terminal: &mut Terminal) -> Result<Exit, Failure> {
+    let plan = load(&run.plan, terminal)?;
+    if !plan.warnings.is_empty() {
+        terminal.note(&format!("{:#}", plan.warnings));
+    }
+    if args.verbose {
+        terminal.note(&format!(
+            "scenario {} {}, seed {}",
+            escape_for_terminal(&plan.name),
+            escape_for_terminal(&plan.hash),
+            run.seed
+        ));
+        terminal
+            .note(&format!("threads: 1 ({} requested; a single run always uses one thread)", run.jobs.unwrap_or(1)));
+    }
+    let pods: u64 = plan.spec.apps.iter().map(|app| u64::from(app.replicas)).sum();
+    let trace = pods <= MAX_TRACED_PODS || !run.write.is_empty();
+    if !trace {
+        let most = rollproof::report::figures::count(MAX_TRACED_PODS);
+        terminal.note(&format!(
+            "note: event tracing is off above {most} pods, so the report has no causal chains or charts"
+        ));
+        terminal.note("  help: pass --write markdown to turn tracing on; it needs about 2 KB of memory per pod");
+    }
+    let progress = RunSpinner::new("simulating", terminal.shows_progress());
+    let report = |seconds: f64| progress.set(seconds);
+    let stage = |what: &str, done, of| progress.set_stage(what, done, of);
+    let watch = sim::Watch { trace, progress: Some(&report), stop: Some(terminal.interrupt().flag()) };
+    let mut finished =
+        review::run_with_progress(&plan, run.seed, watch, &stage).map_err(|error| run_failure(&error, run.seed))?;
+    if finished.outcome.verdict == Verdict::Refuted {
+        finished.outcome.next_command = advise::advise_command(&run.plan);
+        finished.outcome.next =
+            vec![format!("Test and write the fixes: {}", reproduce(&finished.outcome.next_command))];
+    }
+    drop(progress);
+    let written = (!run.no_out).then(|| write_result_dir(run, &plan, &finished, terminal)).transpose();
+    let command =
+        written.clone().ok().flatten().unwrap_or_else(|| run_command(&plan::original_args(&run.plan), run.seed));
+    if args.verbose {
+        let outcome = &finished.outcome;
+        terminal.note(&format!("simulated {} events; run digest {}", outcome.events, outcome.digest));
+    }
+    let style = Style { color: terminal.color(), command };
+    let page = |on: &Terminal| text::render_for(&finished.outcome, finished.trace.as_ref(), &style, on.report_target());
+    output::print_result((args, terminal), &finished.outcome, page, written.map(drop))?;
+    Ok(finished.outcome.verdict.into())
+}
+
+/// Writes the result directory, including the `--write` formats, and returns the command that repeats the run.
+fn write_result_dir(
+    run: &Run,
+    plan: &Scenario,
+    finished: &sim::Finished,
+    terminal: &Terminal,
+) -> Result<Vec<String>, Failure> {
+    let folder = OutputDir::for_run(&run.out, &plan.name, &plan.hash, run.seed)?;
+    let words = plan::reproduce_args(&run.plan, &folder);
+    let command = run_command(&words, run.seed);
+    let origin = Origin { path: &plan::origin_path(&run.plan, &folder), command: &reproduce(&command) };
+    write_extra_formats(&folder, &run.write, Found::Run(&finished.outcome, finished.trace.as_ref()), origin)?;
+    write_reports(&folder, finished, &scenario::document(plan))?;
+    index::update(&run.out)?;
+    terminal.note(&format!("written: {}", escape_for_terminal(&folder.path().to_string_lossy())));
+    Ok(command)
+}
+
+/// Converts a simulation error. A cluster that never became healthy is an input error; a failed self-check is a bug.
+pub(crate) fn run_failure(error: &sim::InternalError, seed: u64) -> Failure {
+    match error {
+        sim::InternalError::NeverHealthy(_) => {
+            let why = error.to_string();
+            Failure::Input(format!("error: {}\n  help: {}", escape_for_terminal(&why), NeverHealthy::fix_for(&why)))
+        }
+        sim::InternalError::Stopped { at } => {
+            let at = clock(at.secs_f64());
+            Failure::Interrupted(format!(
+                "the run with seed {seed} stopped at simulated time {at}; no files were written"
+            ))
+        }
+        sim::InternalError::Broken { .. } => Failure::Internal { message: error.to_string(), seed: Some(seed) },
+    }
+}
+
+/// Writes the scenario, report and timeline. `result.json` comes last, so that it exists only if all other files do.
+fn write_reports(folder: &OutputDir, finished: &sim::Finished, document: &str) -> Result<(), Failure> {
+    folder.write(plan::SAVED_SCENARIO_FILE, document.as_bytes())?;
+    let (outcome, trace) = (&finished.outcome, finished.trace.as_ref());
+    // The report's command refers to the saved scenario, so it still works if the directory is moved.
+    let beside = run_command(&[plan::SAVED_SCENARIO_FILE.to_owned()], outcome.seed);
+    let page = text::render_for(outcome, trace, &Style { color: false, command: beside }, Read::File);
+    folder.write("report.txt", page.as_bytes())?;
+    if let Some(trace) = trace {
+        let defect =
+            |error: timeline::DrawError| Failure::Internal { message: error.to_string(), seed: Some(outcome.seed) };
+        folder.write("timeline.svg", timeline::svg(outcome, trace).map_err(defect)?.as_bytes())?;
+        folder.write("timeline.png", &timeline::png(outcome, trace).map_err(defect)?)?;
+    }
+    folder.write("result.json", json::render(outcome).as_bytes())
+}
+
+/// The command that repeats this run. `plan` holds the arguments that select the scenario.
+fn run_command(plan: &[String], seed: u64) -> Vec<String> {
+    let (start, seed) = (["rollproof", "run"].map(str::to_owned), ["--seed".to_owned(), seed.to_string()]);
+    [&start, plan, &seed].concat()
+}
+
+fn escape_for_terminal(text: &str) -> std::borrow::Cow<'_, str> {
+    rollproof::report::safe::escaped(text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cli::args::{ManifestSources, ScenarioArgs};
+    use rollproof::observe::trace::Trace;
+    use rollproof::sim::Outcome;
+    use rollproof::sim::outcome::*;
+
+    /// The outcome of a default cluster's upgrade, renamed and marked as having reached the simulated time limit.
+    fn undecided_outcome() -> Outcome {
+        let plan = Scenario::builder("plan").version("1.14.10", "1.15.7").strategy("kops-1.15").build();
+        let mut outcome = plan.expect("it is valid").run(7).expect("it runs");
+        outcome.scenario = ScenarioId { name: "../plan".to_owned(), hash: "abc".to_owned() };
+        (outcome.verdict, outcome.upgrade.result) = (Verdict::Undecided, UpgradeResult::Horizon);
+        outcome
+    }
+
+    #[test]
+    fn run_writes_its_result_files_reproducibly() {
+        let out = tempfile::tempdir().expect("there is room");
+        let folder = OutputDir::for_run(out.path(), "../plan", "abcdef0123456789", 7).expect("it can be made");
+        let finished = sim::Finished { outcome: undecided_outcome(), trace: Some(Trace::default()) };
+        let read = |name: &str| std::fs::read(folder.path().join(name)).expect("it is there");
+        let files = ["result.json", "report.txt", "timeline.svg", "timeline.png", "scenario.toml"];
+        write_reports(&folder, &finished, "schema = 1").expect("it can be written");
+        let first = files.map(read);
+        write_reports(&folder, &finished, "schema = 1").expect("it can be written again");
+        assert!(first == files.map(read));
+        let back: serde_json::Value = serde_json::from_slice(&first[0]).expect("it is JSON");
+        assert_eq!((&back["seed"], &back["verdict"]), (&7.into(), &"undecided".into()));
+        assert!(first[1].starts_with("? UNDECIDED: ".as_bytes()));
+        assert!(first[2].starts_with(b"<svg") && first[3].starts_with(b"\x89PNG"));
+        assert!(folder.path().starts_with(out.path().join("plan")), "{:?}", folder.path());
+    }
+
+    #[test]
+    fn reproduce_command_keeps_overrides_and_strategy() {
+        let overrides = vec!["app.web.replicas=3".to_owned()];
+        let plan = |scenario: &str| {
+            let plan = ScenarioArgs {
+                scenario: Some(scenario.into()),
+                sources: ManifestSources::default(),
+                more: Vec::new(),
+                to: None,
+                overrides: overrides.clone(),
+                strategy: Some("kops".to_owned()),
+                load: None,
+                accept: Vec::new(),
+                strict: false,
+            };
+            run_command(&plan::reproduce_args(&plan, &OutputDir::existing("out/x".as_ref())), 7)
+        };
+        let start = ["rollproof", "run", "my plan.toml", "--set", "app.web.replicas=3", "--strategy", "kops"];
+        assert_eq!(plan("my plan.toml"), [&start[..], &["--seed", "7"]].concat());
+        // The saved copy of standard input already includes the overrides.
+        assert_eq!(plan("-")[2..], ["out/x/scenario.toml", "--seed", "7"]);
+    }
+}

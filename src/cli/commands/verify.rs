@@ -1,0 +1,75 @@
+//! `rollproof verify`: checks a proof certificate by repeating its runs.
+
+use rollproof::prove::certificate::Certificate;
+use rollproof::prove::{NoJournal, Work};
+use rollproof::report::figures::{count, counted};
+use rollproof::report::safe::escaped;
+use rollproof::results::VerificationMethod;
+use rollproof::scenario::Own;
+use rollproof::{CertificateFile, MODEL_VERSION, Verification};
+use serde_json::json;
+
+use crate::cli::args::{Args, OutputFormat, Verify};
+use crate::cli::exit::{Exit, Failure, search_failure};
+use crate::cli::output::progress::StageProgress;
+use crate::cli::output::stages::StageTotals;
+use crate::cli::output::terminal::Terminal;
+use crate::cli::storage::files::read_text;
+
+/// Verifies the certificate and prints the result.
+pub(crate) fn verify(args: &Args, asked: &Verify, terminal: &mut Terminal) -> Result<Exit, Failure> {
+    let name = asked.certificate.to_string_lossy().into_owned();
+    let unusable = |why: String| {
+        let help = "pass a certificate.json written by `rollproof prove` with this version of rollproof";
+        Failure::Input(format!("error: `{}`: {}\n  help: {help}", escaped(&name), escaped(&why)))
+    };
+    let text = read_text(&asked.certificate).map_err(unusable)?;
+    let file = CertificateFile::from_json(&text).map_err(|error| unusable(error.to_string()))?;
+    let (plan, ask) = file.request(&Own::default()).map_err(|why| unusable(why.to_string()))?;
+    let progress = StageProgress::new(terminal.shows_progress());
+    let stages = StageTotals::of(&ask);
+    let shown = |what: &str, done, of| {
+        let (what, done, of) = stages.adjust_progress(what, done, of);
+        progress.set(what, done, of);
+    };
+    let (jobs, stop) = (asked.jobs.unwrap_or_default() as usize, terminal.interrupt().flag());
+    let work = Work { jobs, progress: &shown, stop, over: &|| false, journal: &mut NoJournal };
+    let checked = file.verify_using(&plan, &ask, asked.every as usize, &work).map_err(search_failure)?;
+    drop(progress);
+    let certificate = &file.certificate;
+    match args.output {
+        OutputFormat::Json => {
+            let page = json!({
+                "schema": 1, "holds": checked.is_valid(), "why": checked.discrepancy, "verdict": certificate.verdict,
+                "batches": certificate.batches.len(), "batches_again": checked.batches, "runs_again": checked.runs,
+                "digest": certificate.digest, "model_version": certificate.model_version,
+            });
+            terminal.print(&format!("{page:#}\n"))?;
+        }
+        OutputFormat::Text => terminal.print_line(&summary(certificate, &plan.name, &checked))?,
+    }
+    Ok(if checked.is_valid() { Exit::Holds } else { Exit::Refuted })
+}
+
+fn summary(certificate: &Certificate, scenario: &str, checked: &Verification) -> String {
+    let runs = counted(checked.runs, "run");
+    let how = match checked.method {
+        VerificationMethod::Hash => "no runs were repeated".to_owned(),
+        VerificationMethod::RepeatedRuns => {
+            format!(
+                "repeated {} of {} batches, {runs}",
+                count(checked.batches),
+                count(certificate.batches.len() as u64)
+            )
+        }
+        VerificationMethod::NewProof => format!(
+            "created with model version {}, so the proof was repeated with version {MODEL_VERSION}: {runs}",
+            escaped(&certificate.model_version)
+        ),
+    };
+    match &checked.discrepancy {
+        None if certificate.verdict == "holds" => format!("✓ THE CERTIFICATE HOLDS: scenario {scenario} holds ({how})"),
+        None => format!("✓ THE CERTIFICATE HOLDS: scenario {scenario} is {} ({how})", certificate.verdict),
+        Some(why) => format!("✗ THE CERTIFICATE DOES NOT HOLD: {why} ({how})"),
+    }
+}

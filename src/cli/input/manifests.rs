@@ -1,0 +1,52 @@
+//! Reads the manifests that a command names: files, standard input, rendered directories and a live cluster.
+
+use std::path::PathBuf;
+
+use rollproof::import::{Files, Input, Unusable};
+use rollproof::report::safe::escaped;
+
+use crate::cli::args::ManifestSources;
+use crate::cli::exit::Failure;
+use crate::cli::output::terminal::Terminal;
+
+/// The input that these arguments and options select.
+pub(crate) fn input(paths: Vec<PathBuf>, sources: &ManifestSources) -> Input {
+    let mut input = Input::default();
+    (input.paths, input.context, input.render) = (paths, sources.context.clone(), sources.render);
+    input.facts.clone_from(&sources.facts);
+    input
+}
+
+/// Reads all sources, and prints the ClusterRole for any kinds that the cluster denied.
+pub(crate) fn read(input: &Input, mut stdin: &[u8], terminal: &Terminal) -> Result<Files, Failure> {
+    if input.render && !input.has_renderable_path() {
+        terminal.note("note: --render has no effect, because no argument is a kustomization or a Helm chart");
+    }
+    if let Some(context) = &input.context {
+        terminal.note(&format!("reading the cluster of context `{}` with kubectl", escaped(context)));
+    }
+    let files = input.read(&mut stdin, terminal.interrupt().flag()).map_err(|error| to_failure(&error, terminal))?;
+    if let Some(role) = files.cluster_role() {
+        let role: Vec<_> = role.lines().map(escaped).collect();
+        terminal.note(&format!(
+            "note: RBAC denied some kinds; an administrator can grant them with `kubectl apply`:\n---\n{}\n...",
+            role.join("\n")
+        ));
+    }
+    Ok(files)
+}
+
+/// Converts a read error. Ctrl-C also kills kubectl, kustomize and helm, which is reported as an interruption.
+pub(crate) fn to_failure(error: &Unusable, terminal: &Terminal) -> Failure {
+    match terminal.interrupt().is_set() {
+        true => Failure::Interrupted("stopped while reading the input".to_owned()),
+        false => Failure::Input(error.to_string()),
+    }
+}
+
+/// The options that select these sources in another command.
+pub(crate) fn source_args(sources: &ManifestSources) -> Vec<String> {
+    let context = sources.context.iter().flat_map(|name| ["--context".to_owned(), name.clone()]);
+    let facts = sources.facts.iter().flat_map(|path| ["--facts".to_owned(), path.to_string_lossy().into_owned()]);
+    context.chain(sources.render.then(|| "--render".to_owned())).chain(facts).collect()
+}

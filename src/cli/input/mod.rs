@@ -1,0 +1,6 @@
+//! Finds and reads the scenarios and manifests that a command names.
+
+pub(super) mod manifests;
+pub(super) mod plan;
+pub(super) mod scenarios;
+pub(super) mod stdin;

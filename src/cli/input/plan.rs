@@ -1,0 +1,278 @@
+//! Resolves the SCENARIO argument to a file, built-in scenario or manifests, and applies command-line overrides.
+
+use std::fs::File;
+use std::io::Read;
+use std::path::{Component, Path, PathBuf};
+
+use rollproof::import::{self, Files, Imported, Options, import, is_manifests};
+use rollproof::report::figures::counted;
+use rollproof::report::formats::reproduce;
+use rollproof::report::safe::escaped;
+use rollproof::scenario::shipped::{self, Shipped};
+use rollproof::scenario::{self, Scenario};
+use rollproof::strategy::catalog;
+
+use super::manifests;
+use super::stdin;
+use crate::cli::args::ScenarioArgs;
+use crate::cli::exit::{Failure, unknown_name_error};
+use crate::cli::output::terminal::Terminal;
+use crate::cli::storage::files::OutputDir;
+
+/// The most warnings of an import that are printed before a verdict.
+const WARNINGS_MAX: usize = 5;
+
+/// The input that the SCENARIO argument refers to.
+#[derive(Debug)]
+pub(crate) enum Source {
+    /// A scenario file.
+    File(PathBuf),
+    /// A built-in scenario.
+    Shipped(&'static Shipped),
+    /// A scenario from standard input, buffered because it can be read only once.
+    Stdin(Vec<u8>),
+    /// Kubernetes manifests and the scenario imported from them.
+    Manifests(Box<Manifests>),
+}
+
+/// Kubernetes manifests and their import.
+#[derive(Debug)]
+pub(crate) struct Manifests {
+    pub(crate) files: Files,
+    pub(crate) options: Options,
+    pub(crate) imported: Imported,
+}
+
+/// Loads the scenario and applies the command-line overrides.
+pub(crate) fn load(plan: &ScenarioArgs, terminal: &Terminal) -> Result<Scenario, Failure> {
+    Source::of(plan, terminal)?.scenario(plan)
+}
+
+/// The positional arguments. There may be none with `--context`.
+fn paths(plan: &ScenarioArgs) -> impl Iterator<Item = &PathBuf> {
+    plan.scenario.iter().chain(&plan.more)
+}
+
+/// Whether an argument is `-`. A file of this name is `./-`.
+fn is_stdin(plan: &ScenarioArgs) -> bool {
+    paths(plan).any(|path| path == Path::new("-"))
+}
+
+/// Whether the only argument is a scenario file or a scenario name, as opposed to manifests or standard input.
+pub(crate) fn names_scenario(plan: &ScenarioArgs) -> bool {
+    let is_scenario = |path: &PathBuf| match path.try_exists() {
+        Ok(true) => !path.is_dir() && !holds_manifests(path),
+        Ok(false) | Err(_) => path.to_str().and_then(Source::by_name).is_some(),
+    };
+    plan.more.is_empty() && !is_stdin(plan) && plan.scenario.as_ref().is_some_and(is_scenario)
+}
+
+/// Refuses `--context`, `--render` and `--facts` for a scenario, which would ignore them.
+fn reject_sources(plan: &ScenarioArgs) -> Result<(), Failure> {
+    let Some(option) = manifests::source_args(&plan.sources).into_iter().next() else { return Ok(()) };
+    Err(Failure::Input(format!(
+        "error: {option} applies to Kubernetes manifests, but the input is a scenario\n  help: omit either {option} or \
+         the scenario"
+    )))
+}
+
+impl Source {
+    /// Resolves the SCENARIO argument. An existing path takes precedence over a scenario name. Anything else is treated
+    /// as a file, so that reading it reports the error.
+    pub(crate) fn of(plan: &ScenarioArgs, terminal: &Terminal) -> Result<Source, Failure> {
+        if is_stdin(plan) {
+            let bytes = stdin::read(terminal)?;
+            let manifests = !plan.more.is_empty() || is_manifests(&bytes);
+            return match manifests {
+                true => Source::import_manifests(plan, &bytes, terminal),
+                false => reject_sources(plan).map(|()| Source::Stdin(bytes)),
+            };
+        }
+        if names_scenario(plan) {
+            reject_sources(plan)?;
+        }
+        let Some(path) = plan.scenario.as_ref().filter(|_| !names_manifests(plan)) else {
+            return Source::import_manifests(plan, &[], terminal);
+        };
+        let there = path.symlink_metadata().is_ok();
+        let named = if there { None } else { path.to_str().and_then(Source::by_name) };
+        Ok(named.unwrap_or_else(|| Source::File(path.clone())))
+    }
+
+    /// Imports the manifests as a scenario, and prints warnings and a summary on stderr.
+    fn import_manifests(plan: &ScenarioArgs, stdin: &[u8], terminal: &Terminal) -> Result<Source, Failure> {
+        let options = Options { to: plan.to.clone(), ..Options::default() };
+        let with_hint = |failure: Failure| match (failure, plan.scenario.as_deref().and_then(shadowed_builtin)) {
+            (Failure::Input(text), Some(file)) => Failure::Input(format!("{text}\n  help: did you mean `{file}`?")),
+            (failure, _) => failure,
+        };
+        let input = manifests::input(paths(plan).cloned().collect(), &plan.sources);
+        let files = manifests::read(&input, stdin, terminal).map_err(with_hint)?;
+        let imported = import(&files, &options).map_err(|error| with_hint(Failure::Input(error.to_string())))?;
+        let mut words = vec!["rollproof".to_owned(), "import".to_owned()];
+        words.extend(input_args(plan));
+        words.extend(plan.to.iter().flat_map(|to| ["--to".to_owned(), to.clone()]));
+        let command = reproduce(&words);
+        let warnings = imported.warnings().filter(|warning| warning.code != rollproof::import::code::NOT_LISTED);
+        let (line, warnings) = (imported.line(), warnings.collect::<Vec<_>>());
+        warnings.iter().take(WARNINGS_MAX).for_each(|warning| terminal.note(&warning.to_string()));
+        let more = match warnings.len().saturating_sub(WARNINGS_MAX) {
+            0 => String::new(),
+            count => format!("{} and ", counted(count as u64, "more warning")),
+        };
+        let command = escaped(&command);
+        terminal.note(&format!("imported: {line}\n  run `{command}` to see {more}the source of each value"));
+        Ok(Source::Manifests(Box::new(Manifests { files, options, imported })))
+    }
+
+    /// Looks up a scenario by name. A local `scenarios/NAME.toml` takes precedence over the built-in scenario, so that
+    /// edits to that file take effect.
+    pub(crate) fn by_name(name: &str) -> Option<Source> {
+        let shipped = shipped::find(name);
+        let name = shipped.map_or(name, |one| one.name);
+        let inside = Path::new(name).components().all(|part| matches!(part, Component::Normal(_)));
+        let here = PathBuf::from(format!("scenarios/{name}.toml"));
+        if inside && here.is_file() { Some(Source::File(here)) } else { shipped.map(Source::Shipped) }
+    }
+
+    /// The input, if it is Kubernetes manifests.
+    pub(crate) fn as_manifests(&self) -> Option<&Manifests> {
+        match self {
+            Source::Manifests(manifests) => Some(manifests),
+            Source::File(_) | Source::Shipped(_) | Source::Stdin(_) => None,
+        }
+    }
+
+    /// Parses the scenario and applies the command-line options in `plan`.
+    pub(crate) fn scenario(&self, plan: &ScenarioArgs) -> Result<Scenario, Failure> {
+        if let Some(name) = &plan.strategy {
+            check_strategy_name(name)?;
+        }
+        let strategy = plan.strategy.as_deref();
+        let mut overrides = plan.overrides.clone();
+        if let (Some(to), false) = (&plan.to, matches!(self, Source::Manifests(_))) {
+            overrides.insert(0, target_version_override(to)?);
+        }
+        overrides.extend(plan.strict.then(|| "strict=true".to_owned()));
+        let read = |overrides: &[String]| {
+            let read = match self {
+                Source::Manifests(it) => Scenario::from_import(&it.imported, overrides, strategy),
+                Source::File(path) => scenario::load(path, overrides, strategy),
+                Source::Shipped(one) => scenario::parse(&format!("{}.toml", one.name), one.text, overrides, strategy),
+                Source::Stdin(bytes) => scenario::parse_bytes("<stdin>", bytes, overrides, strategy),
+            };
+            read.and_then(|scenario| scenario.accepting(&plan.accept)).map_err(|refused| Failure::Refused {
+                text: format!("{refused:#}{}", self.missing_file_help()),
+                problems: refused.records(),
+            })
+        };
+        let scenario = read(&overrides)?;
+        match plan.load {
+            Some(times) => read(&[overrides, scenario::more_load(&scenario, times)].concat()),
+            None => Ok(scenario),
+        }
+    }
+
+    /// A `help:` line for a scenario path that is missing or is a directory. Empty otherwise.
+    fn missing_file_help(&self) -> String {
+        let Source::File(path) = self else { return String::new() };
+        if path.exists() && !path.is_dir() {
+            return String::new();
+        }
+        let name = path.to_string_lossy();
+        let file = format!("{name}.toml");
+        let meant = if Path::new(&file).is_file() { Some(file) } else { shadowed_builtin(path) };
+        match meant.or_else(|| shipped::meant(&name).map(str::to_owned)) {
+            Some(meant) => format!("  help: did you mean `{}`?\n", escaped(&meant)),
+            None => "  help: run `rollproof list scenarios` to see the available scenarios\n".to_owned(),
+        }
+    }
+}
+
+/// If `path` is also the name of a built-in scenario, the `scenarios/NAME.toml` form that still selects that scenario.
+fn shadowed_builtin(path: &Path) -> Option<String> {
+    shipped::find(path.to_str()?).map(|one| format!("scenarios/{}.toml", one.name))
+}
+
+/// Converts the value of `--to` into an override of `cluster.version.to`.
+fn target_version_override(to: &str) -> Result<String, Failure> {
+    match import::version(to) {
+        Some(version) => Ok(format!("cluster.version.to=\"{version}\"")),
+        None => Err(Failure::Input(format!(
+            "error: `{}` is not a valid Kubernetes version for --to\n  help: use a version such as 1.34 or 1.34.2",
+            escaped(to)
+        ))),
+    }
+}
+
+/// Whether the input is manifests: a live cluster, a directory, several files, or one file that contains manifests.
+fn names_manifests(plan: &ScenarioArgs) -> bool {
+    let is_manifests = |path: &PathBuf| path.is_dir() || holds_manifests(path);
+    plan.sources.context.is_some() || !plan.more.is_empty() || paths(plan).any(is_manifests)
+}
+
+/// Whether `path` is a file of Kubernetes manifests, judged by its extension or else by its first 64 KiB.
+fn holds_manifests(path: &Path) -> bool {
+    const BEGIN: u64 = 64 << 10;
+    match path.extension().map(|ending| ending.to_string_lossy().to_lowercase()).as_deref() {
+        Some("toml") => false,
+        Some("yaml" | "yml" | "json") => path.is_file(),
+        Some(_) | None if path.is_file() => {
+            let mut begin = Vec::new();
+            let read = File::open(path).and_then(|file| file.take(BEGIN).read_to_end(&mut begin));
+            read.is_ok() && is_manifests(&begin)
+        }
+        Some(_) | None => false,
+    }
+}
+
+/// Name of the copy of the scenario, with all overrides applied, in a result directory.
+pub(crate) const SAVED_SCENARIO_FILE: &str = "scenario.toml";
+
+/// The arguments that select this scenario in another command. Standard input is replaced by its copy in `folder`.
+pub(crate) fn reproduce_args(plan: &ScenarioArgs, folder: &OutputDir) -> Vec<String> {
+    if is_stdin(plan) {
+        return vec![folder.path().join(SAVED_SCENARIO_FILE).to_string_lossy().into_owned()];
+    }
+    original_args(plan)
+}
+
+/// The file that reports name as the source of the result. For standard input or a live cluster, it is the saved
+/// scenario.
+pub(crate) fn origin_path(plan: &ScenarioArgs, folder: &OutputDir) -> String {
+    let named = plan.scenario.clone().filter(|_| !is_stdin(plan));
+    named.unwrap_or_else(|| folder.path().join(SAVED_SCENARIO_FILE)).to_string_lossy().into_owned()
+}
+
+/// The arguments and options that select the input.
+fn input_args(plan: &ScenarioArgs) -> Vec<String> {
+    paths(plan).map(|path| path.to_string_lossy().into_owned()).chain(manifests::source_args(&plan.sources)).collect()
+}
+
+/// Reconstructs the arguments that select the input and override its settings.
+pub(crate) fn original_args(plan: &ScenarioArgs) -> Vec<String> {
+    let mut words = input_args(plan);
+    if let Some(to) = &plan.to {
+        words.extend(["--to".to_owned(), to.clone()]);
+    }
+    for setting in &plan.overrides {
+        words.extend(["--set".to_owned(), setting.clone()]);
+    }
+    if let Some(strategy) = &plan.strategy {
+        words.extend(["--strategy".to_owned(), strategy.clone()]);
+    }
+    if let Some(times) = plan.load {
+        words.extend(["--load".to_owned(), times.to_string()]);
+    }
+    words.extend(plan.accept.iter().flat_map(|id| ["--accept".to_owned(), id.clone()]));
+    words.extend(plan.strict.then(|| "--strict".to_owned()));
+    words
+}
+
+/// Fails if no upgrade strategy has this name, and suggests the closest one.
+pub(crate) fn check_strategy_name(name: &str) -> Result<(), Failure> {
+    match catalog::find(name) {
+        Ok(_) => Ok(()),
+        Err(error) => Err(unknown_name_error("strategy", &error.name, error.nearest, "rollproof list strategies")),
+    }
+}

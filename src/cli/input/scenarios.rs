@@ -1,0 +1,103 @@
+//! Scenario entries for `list` and `show`: built-in scenarios and those in `./scenarios`. As for `run`, a local file
+//! takes precedence over a built-in scenario of the same name.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::Path;
+
+use rollproof::report::safe::{escaped, wrapped};
+use rollproof::scenario::shipped;
+
+use super::plan::Source;
+use crate::cli::commands::catalogue::{ListEntry, format_entries};
+
+/// One entry for each top-level scenario, and one for each subdirectory of scenarios.
+pub(crate) fn list_entries(columns: usize) -> Vec<ListEntry> {
+    let mut folders: BTreeMap<String, Vec<ListEntry>> = BTreeMap::new();
+    for name in scenario_names() {
+        let (folder, short) = name.rsplit_once('/').unwrap_or(("", &name));
+        let thing = find(&name, columns).map(|thing| ListEntry { name: escaped(short).into_owned(), ..thing });
+        folders.entry(folder.to_owned()).or_default().extend(thing);
+    }
+    let mut things = folders.remove("").unwrap_or_default();
+    things.extend(folders.iter().filter(|(_, inside)| !inside.is_empty()).map(|(folder, inside)| {
+        let name = format!("{}/", escaped(folder));
+        let about = format!("{} more scenarios: `rollproof show {name}` lists them", inside.len());
+        let manual = format!(
+            "{name}: run one of these scenarios with `rollproof run {name}NAME`\n\n{}",
+            format_entries(inside, columns)
+        );
+        ListEntry { name, about, manual }
+    }));
+    things
+}
+
+/// The names of all built-in and local scenarios.
+fn scenario_names() -> BTreeSet<String> {
+    let mut names: BTreeSet<String> = shipped::ALL.iter().map(|one| one.name.to_owned()).collect();
+    for entry in file_names(Path::new("scenarios")) {
+        names.extend(scenario_name(&entry));
+        names.extend(file_names(Path::new(&format!("scenarios/{entry}"))).iter().filter_map(|inside| {
+            let name = scenario_name(inside)?;
+            Some(format!("{entry}/{name}"))
+        }));
+    }
+    names
+}
+
+/// The file names in a directory. Empty if it cannot be read.
+fn file_names(folder: &Path) -> Vec<String> {
+    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    entries.filter_map(|entry| entry.file_name().into_string().ok()).collect()
+}
+
+/// The scenario name for a file name, or `None` if it does not end in `.toml`.
+fn scenario_name(entry: &str) -> Option<String> {
+    entry.strip_suffix(".toml").map(str::to_owned)
+}
+
+/// The summary and manual of the named scenario, or `None` if there is no such scenario.
+pub(crate) fn find(name: &str, columns: usize) -> Option<ListEntry> {
+    let (text, head, way) = match Source::by_name(name)? {
+        Source::File(path) => (fs::read_to_string(&path).ok()?, path.to_string_lossy().into_owned(), String::new()),
+        Source::Shipped(one) => {
+            // Put each command on its own line, so that it is easy to copy.
+            let name = one.name;
+            let way = format!("\nRun it:        rollproof run {name}\nSave a copy:   rollproof init --from {name}\n");
+            (one.text.to_owned(), name.to_owned(), way)
+        }
+        Source::Stdin(_) | Source::Manifests(_) => return None,
+    };
+    let about = escaped(&shipped::about(&text)?).into_owned();
+    // Fall back to the summary if the file has no leading comment.
+    let said =
+        Some(leading_comment(&text, columns)).filter(|said| !said.is_empty()).unwrap_or_else(|| format!("{about}\n"));
+    let manual = format!("{}\n\n{said}{way}", escaped(&head));
+    Some(ListEntry { name: escaped(name).into_owned(), about, manual })
+}
+
+/// Wraps a scenario file's leading comment to `columns`. Paragraphs, list items and `Expected:` each start a new line.
+fn leading_comment(text: &str, columns: usize) -> String {
+    let mut parts: Vec<String> = Vec::new();
+    for line in text.lines().take_while(|line| line.starts_with('#')) {
+        let line = line.trim_start_matches(['#', ' ']).trim_end();
+        let begins = line.is_empty() || line.starts_with("- ") || line.starts_with("Expected: ");
+        match parts.last_mut() {
+            Some(part) if !begins && !part.is_empty() => {
+                part.push(' ');
+                part.push_str(line);
+            }
+            Some(_) | None => parts.push(line.to_owned()),
+        }
+    }
+    let mut page = String::new();
+    for part in parts {
+        let point = part.starts_with("- ");
+        for (index, line) in wrapped(&part, columns - 2).iter().enumerate() {
+            page.push_str(if point && index > 0 { "  " } else { "" });
+            page.push_str(line);
+            page.push('\n');
+        }
+    }
+    page
+}

@@ -1,0 +1,43 @@
+//! Reads standard input in a way that Ctrl-C can interrupt.
+
+use std::io::{self, IsTerminal, Read};
+use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::time::Duration;
+
+use rollproof::config::source::MAX_BYTES;
+use rollproof::import::{self, is_manifests, names_a_kind};
+
+use crate::cli::exit::Failure;
+use crate::cli::output::terminal::Terminal;
+
+/// How often to check for Ctrl-C while waiting for input.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Reads standard input to its end, or to one byte past the size limit so that the caller can detect oversized input.
+/// Manifests have a higher limit than scenarios.
+pub(crate) fn read(terminal: &Terminal) -> Result<Vec<u8>, Failure> {
+    if io::stdin().is_terminal() {
+        terminal.note("reading the scenario from standard input; press Ctrl-D to finish");
+    }
+    let (sender, receiver) = channel();
+    // Read in a separate thread, because a signal does not interrupt a blocking read.
+    std::thread::spawn(move || {
+        let (mut bytes, mut stdin) = (Vec::new(), io::stdin().lock());
+        let read = stdin.by_ref().take(MAX_BYTES + 1).read_to_end(&mut bytes).and_then(|read| {
+            let more = read as u64 > MAX_BYTES && is_manifests(&bytes) && names_a_kind(&bytes);
+            if more { stdin.take(import::MAX_BYTES - MAX_BYTES).read_to_end(&mut bytes) } else { Ok(read) }
+        });
+        // The receiver is gone after Ctrl-C.
+        let _ = sender.send(read.map(|_| bytes));
+    });
+    loop {
+        match receiver.recv_timeout(POLL_INTERVAL) {
+            Ok(Ok(bytes)) => return Ok(bytes),
+            Ok(Err(error)) => {
+                return Err(Failure::Input(format!("<stdin>: error: cannot read standard input: {error}")));
+            }
+            Err(RecvTimeoutError::Timeout) if !terminal.interrupt().is_set() => {}
+            Err(_) => return Err(Failure::Interrupted("stopped while reading standard input".to_owned())),
+        }
+    }
+}

@@ -1,0 +1,170 @@
+//! Terminal output: results go to stdout, and everything else to stderr. A closed pipe is not an error.
+
+use std::io::{self, IsTerminal, Write};
+
+use anstream::{AutoStream, ColorChoice};
+use rollproof::report::look::Look;
+use rollproof::report::safe::broken;
+use rollproof::report::text::Read;
+
+use crate::cli::args::ColorMode;
+use crate::cli::exit::Failure;
+use crate::cli::interrupt::Interrupt;
+
+/// The process's stdout and stderr, its output settings and its Ctrl-C flag.
+pub(crate) struct Terminal {
+    results: PipeTolerantWriter<io::Stdout>,
+    color: bool,
+    quiet: bool,
+    interrupt: Interrupt,
+}
+
+impl Terminal {
+    /// Sets up the standard streams and installs the Ctrl-C handler.
+    pub(crate) fn new(color: ColorMode, quiet: bool) -> Terminal {
+        let stdout = io::stdout();
+        let color = match color {
+            ColorMode::Always => true,
+            ColorMode::Never => false,
+            // Respects NO_COLOR, CLICOLOR, CLICOLOR_FORCE and TERM, then checks whether stdout is a terminal.
+            ColorMode::Auto => AutoStream::choice(&stdout) != ColorChoice::Never,
+        };
+        Terminal {
+            results: PipeTolerantWriter { out: stdout, closed: false },
+            color,
+            quiet,
+            interrupt: Interrupt::install(),
+        }
+    }
+
+    /// The flag that Ctrl-C sets.
+    pub(crate) const fn interrupt(&self) -> &Interrupt {
+        &self.interrupt
+    }
+
+    /// Whether stdout uses color.
+    pub(crate) const fn color(&self) -> bool {
+        self.color
+    }
+
+    /// Whether to draw progress indicators: stderr is a terminal and `--quiet` is off.
+    pub(crate) fn shows_progress(&self) -> bool {
+        !self.quiet && io::stderr().is_terminal()
+    }
+
+    /// The terminal's width, or `None` if stdout is not a terminal.
+    pub(crate) fn columns(&self) -> Option<usize> {
+        io::stdout().is_terminal().then(terminal_width)
+    }
+
+    /// The color and width for text output. The width is 80 if stdout is not a terminal.
+    pub(crate) fn appearance(&self) -> Look {
+        Look { color: self.color, columns: self.columns().unwrap_or(80) }
+    }
+
+    /// The destination for reports that adapt to the terminal's width.
+    pub(crate) fn report_target(&self) -> Read {
+        Read::Window(self.appearance().columns)
+    }
+
+    /// Prints a text report, or only its verdict with `--quiet`.
+    pub(crate) fn print_report(&mut self, page: &str) -> Result<(), Failure> {
+        self.print(if self.quiet { verdict_lines(page) } else { page })
+    }
+
+    /// Prints a line, wrapped to the terminal's width with indented continuation lines.
+    pub(crate) fn print_line(&mut self, line: &str) -> Result<(), Failure> {
+        let lines = broken(line, self.appearance().columns);
+        self.print(&(lines.join("\n") + "\n"))
+    }
+
+    /// Writes text to stdout.
+    pub(crate) fn print(&mut self, text: &str) -> Result<(), Failure> {
+        self.results.print(text).map_err(|error| Failure::output("<stdout>", &error))
+    }
+
+    /// Prints a line on stderr, ignoring write errors.
+    pub(crate) fn print_stderr(&self, text: &str) {
+        let _ = writeln!(io::stderr().lock(), "{text}");
+    }
+
+    /// Like [`Terminal::print_stderr`], but prints nothing with `--quiet`.
+    pub(crate) fn note(&self, text: &str) {
+        if !self.quiet {
+            self.print_stderr(text);
+        }
+    }
+}
+
+/// The verdict of a text report: its first line and any continuation lines, which are indented by four spaces.
+fn verdict_lines(page: &str) -> &str {
+    let lines = page.split_inclusive('\n').enumerate();
+    let own = lines.take_while(|(index, line)| *index == 0 || line.starts_with("    "));
+    &page[..own.map(|(_, line)| line.len()).sum()]
+}
+
+/// Measures the terminal's width by having clap wrap a help text, because the standard library cannot query it.
+fn terminal_width() -> usize {
+    let words = "a ".repeat(500);
+    let help =
+        clap::Command::new("columns").max_term_width(0).about(words).help_template("{about}").render_help().to_string();
+    help.lines().map(str::len).max().unwrap_or_default()
+}
+
+/// A writer that discards further output once its pipe is closed.
+struct PipeTolerantWriter<W> {
+    out: W,
+    closed: bool,
+}
+
+impl<W: Write> PipeTolerantWriter<W> {
+    fn print(&mut self, text: &str) -> io::Result<()> {
+        if self.closed {
+            return Ok(());
+        }
+        match self.out.write_all(text.as_bytes()).and_then(|()| self.out.flush()) {
+            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => {
+                self.closed = true;
+                Ok(())
+            }
+            other => other,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A writer that accepts the given number of bytes, then fails with the given error kind.
+    struct FailingWriter(usize, io::ErrorKind);
+
+    impl Write for FailingWriter {
+        fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+            let taken = bytes.len().min(self.0);
+            self.0 -= taken;
+            if taken == 0 { Err(self.1.into()) } else { Ok(taken) }
+        }
+        fn flush(&mut self) -> io::Result<()> {
+            Ok(())
+        }
+    }
+
+    #[test]
+    fn verdict_is_the_first_line_and_its_continuation_lines() {
+        assert_eq!(
+            verdict_lines("✗ REFUTED: it\n    is lost\n  plan: kops\n    more\n"),
+            "✗ REFUTED: it\n    is lost\n"
+        );
+        assert_eq!(verdict_lines("✓ HOLDS\n\n    so\n"), "✓ HOLDS\n");
+        assert_eq!(verdict_lines(""), "");
+    }
+
+    #[test]
+    fn closed_pipe_is_ignored_but_full_disk_is_an_error() {
+        let mut piped = PipeTolerantWriter { out: FailingWriter(3, io::ErrorKind::BrokenPipe), closed: false };
+        assert!(piped.print("abcdef").is_ok() && piped.print("more").is_ok() && piped.closed);
+        let mut full = PipeTolerantWriter { out: FailingWriter(3, io::ErrorKind::StorageFull), closed: false };
+        assert!(full.print("abcdef").is_err());
+    }
+}

@@ -1,0 +1,115 @@
+//! `rollproof prove --baseline FILE`: saves a proof's result, or checks a proof for regressions against a saved one.
+
+use std::fs::File;
+use std::io;
+use std::path::Path;
+
+use rollproof::prove::baseline::{Accepted, question};
+use rollproof::report::json;
+use rollproof::report::safe::{broken, escaped};
+use rollproof::{BaselineError, BaselineFile, Proof, ProveOptions, Scenario};
+
+use super::files::{OutputDir, read_text};
+use crate::cli::args::Prove;
+use crate::cli::exit::{Exit, Failure};
+
+/// Width at which to wrap the error message, whose lists of fault kinds can be long.
+const ERROR_WIDTH: usize = 80;
+
+/// The report lines and exit code from checking or updating a baseline.
+pub(crate) struct BaselineOutcome {
+    pub(crate) lines: Vec<String>,
+    pub(crate) exit: Exit,
+}
+
+/// Checks that the baseline file is usable before starting a proof, which may take hours.
+///
+/// # Errors
+/// If the file cannot be read or written, or its entry for this scenario was recorded with different options.
+pub(crate) fn check_usable(asked: &Prove, plan: &Scenario, ask: &ProveOptions) -> Result<(), Failure> {
+    let Some(file) = &asked.baseline else { return Ok(()) };
+    if asked.update_baseline {
+        let folder = parent_dir(file);
+        if !folder.is_dir() {
+            return Err(Failure::output(file, &format!("directory `{}` does not exist", folder.display())));
+        }
+        return if file.exists() { read(file).map(|_| ()) } else { Ok(()) };
+    }
+    let name = format!("{} {}", plan.name, plan.strategy.name());
+    read(file)?.comparable(&name, &question(ask)).map(drop).map_err(|error| unusable(file, &error))
+}
+
+/// Compares a proof with the baseline file.
+///
+/// # Errors
+/// If the file cannot be read, or its entry for this scenario was recorded with different options.
+pub(crate) fn compare(file: &Path, proof: &Proof) -> Result<BaselineOutcome, Failure> {
+    let checked = read(file)?.check(proof).map_err(|error| unusable(file, &error))?;
+    let regressions = checked.regressions.iter().map(|line| format!("regression: {line}"));
+    Ok(BaselineOutcome { lines: regressions.chain(checked.notes).collect(), exit: checked.verdict.into() })
+}
+
+/// Saves the result of a proof in the baseline file.
+///
+/// # Errors
+/// If the file cannot be read or written.
+pub(crate) fn update(file: &Path, proof: &Proof) -> Result<BaselineOutcome, Failure> {
+    let folder = parent_dir(file);
+    // Hold the lock until the function returns, so that concurrent proofs do not lose each other's updates.
+    let _held = hold(file).map_err(|error| Failure::output(file, &error))?;
+    let mut baseline = if file.exists() { read(file)? } else { BaselineFile::default() };
+    let line = match Accepted::of(proof).unfinished {
+        true => "result saved as the baseline, marked as incomplete because the time budget ran out",
+        false => "result saved as the baseline",
+    };
+    baseline.accept(proof);
+    let name = file.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
+    OutputDir::existing(folder).write(&name, json::render(&baseline).as_bytes())?;
+    Ok(BaselineOutcome { lines: vec![line.to_owned()], exit: Exit::Holds })
+}
+
+fn parent_dir(file: &Path) -> &Path {
+    file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}
+
+/// Blocks until the baseline's directory is locked. The file itself cannot be locked, because a write replaces it.
+#[cfg(unix)]
+fn hold(file: &Path) -> io::Result<File> {
+    let folder = File::open(parent_dir(file))?;
+    folder.lock()?;
+    Ok(folder)
+}
+/// Blocks until a `.lock` file next to the baseline is locked. Only Unix can open and lock a directory.
+#[cfg(not(unix))]
+fn hold(file: &Path) -> io::Result<File> {
+    let beside = File::create(file.with_extension("lock"))?;
+    beside.lock()?;
+    Ok(beside)
+}
+
+fn read(file: &Path) -> Result<BaselineFile, Failure> {
+    let help = "use --update-baseline to create the baseline from the current result";
+    let text = read_text(file).map_err(|why| file_error(file, &why, help))?;
+    BaselineFile::from_json(&text).map_err(|error| unusable(file, &error))
+}
+
+fn file_error(file: &Path, why: &str, help: &str) -> Failure {
+    Failure::Input(format!("error: `{}`: {}\n  help: {help}", escaped(&file.to_string_lossy()), escaped(why)))
+}
+
+fn unusable(file: &Path, error: &BaselineError) -> Failure {
+    let help = match error {
+        BaselineError::Invalid(_) => {
+            "this is not a valid baseline file; delete it and create a new one with --update-baseline"
+        }
+        BaselineError::Schema(_) => "the baseline was written by a newer version of rollproof; upgrade rollproof",
+        BaselineError::OtherOptions(differences) => {
+            let head = format!("error: baseline `{}` was recorded with different `prove` options", file.display());
+            let help = "  help: run `prove` with the options that the baseline was recorded with, or replace the \
+                        baseline with --update-baseline";
+            let lines = [head].into_iter().chain(differences.iter().map(|it| format!("  {it}"))).chain([help.into()]);
+            return Failure::Input(lines.flat_map(|line| broken(&line, ERROR_WIDTH)).collect::<Vec<_>>().join("\n"));
+        }
+    };
+    file_error(file, &error.to_string(), help)
+}

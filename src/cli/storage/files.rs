@@ -1,0 +1,301 @@
+//! File access: result directories, atomic writes and text decoding.
+
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, Write};
+use std::path::{Component, Path, PathBuf};
+
+use rollproof::config::{no_text, utf16};
+use rollproof::report::formats::{Format, Found, Origin};
+
+use crate::cli::exit::Failure;
+
+/// Maximum length in bytes of a directory name derived from a scenario name.
+const SLUG_MAX_LEN: usize = 60;
+
+/// An output directory whose files are written atomically.
+#[derive(Debug)]
+pub(crate) struct OutputDir {
+    path: PathBuf,
+}
+
+impl OutputDir {
+    /// Creates `out/<scenario>/<hash12>-seed<N>/` for a single run, and checks that it is writable.
+    ///
+    /// # Errors
+    /// If a directory cannot be created or written to, or is a symbolic link.
+    pub(crate) fn for_run(out: &Path, scenario: &str, hash: &str, seed: u64) -> Result<OutputDir, Failure> {
+        let hash: String = hash.chars().filter(char::is_ascii_alphanumeric).take(12).collect();
+        let parent = out.join(slug(scenario));
+        let path = parent.join(format!("{hash}-seed{seed}"));
+        OutputDir::create_nested(out, &[&parent, &path])
+    }
+
+    /// Creates `out/<scenario>/<hash12>-<name>/` for a proof or comparison, and checks that it is writable. `name`
+    /// includes a hash of the options, so that different options get different directories.
+    ///
+    /// # Errors
+    /// See [`OutputDir::for_run`].
+    pub(crate) fn for_search(out: &Path, scenario: &str, hash: &str, name: &str) -> Result<OutputDir, Failure> {
+        let hash: String = hash.chars().filter(char::is_ascii_alphanumeric).take(12).collect();
+        let parent = out.join(slug(scenario));
+        let path = parent.join(format!("{hash}-{}", slug(name)));
+        OutputDir::create_nested(out, &[&parent, &path])
+    }
+
+    /// Creates `out/<name>/` and checks that it is writable.
+    ///
+    /// # Errors
+    /// See [`OutputDir::for_run`].
+    pub(crate) fn create_subdir(out: &Path, name: &str) -> Result<OutputDir, Failure> {
+        OutputDir::create_nested(out, &[&out.join(slug(name))])
+    }
+
+    /// Wraps an existing directory without checking it.
+    pub(crate) fn existing(path: &Path) -> OutputDir {
+        OutputDir { path: path.to_owned() }
+    }
+
+    /// Creates the nested `folders`, rejecting symbolic links, and returns the innermost after a test write.
+    fn create_nested(out: &Path, folders: &[&PathBuf]) -> Result<OutputDir, Failure> {
+        fs::create_dir_all(out).map_err(|error| Failure::output(out, &error))?;
+        for folder in folders {
+            if folder.is_symlink() {
+                return Err(Failure::output(*folder, &"the path is a symbolic link, which rollproof does not follow"));
+            }
+            fs::create_dir_all(folder).map_err(|error| Failure::output(*folder, &error))?;
+        }
+        let path = folders.last().map_or_else(|| out.to_owned(), |last| last.to_path_buf());
+        let folder = OutputDir { path };
+        let (temp, file) = folder.create_temp_file("result.json")?;
+        drop(file);
+        fs::remove_file(&temp).map_err(|error| Failure::output(temp, &error))?;
+        Ok(folder)
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Writes a file atomically and syncs it to disk. If the write fails, an existing file is unchanged.
+    pub(crate) fn write(&self, name: &str, bytes: &[u8]) -> Result<(), Failure> {
+        self.write_with(name, |file| file.write_all(bytes))
+    }
+
+    /// Like [`OutputDir::write`], but fails instead of replacing an existing file, even one that appears meanwhile.
+    pub(crate) fn create(&self, name: &str, bytes: &[u8]) -> Result<(), Failure> {
+        self.write_atomically(name, |file| file.write_all(bytes), rename_exclusively)
+    }
+
+    fn write_with(&self, name: &str, fill: impl FnOnce(&mut File) -> io::Result<()>) -> Result<(), Failure> {
+        self.write_atomically(name, fill, |temp, target| fs::rename(temp, target))
+    }
+
+    /// Fills a temporary file and moves it into place with `rename`.
+    fn write_atomically(
+        &self,
+        name: &str,
+        fill: impl FnOnce(&mut File) -> io::Result<()>,
+        rename: fn(&Path, &Path) -> io::Result<()>,
+    ) -> Result<(), Failure> {
+        let (temp, mut file) = self.create_temp_file(name)?;
+        let target = self.path.join(name);
+        let written = fill(&mut file)
+            .and_then(|()| file.flush())
+            .and_then(|()| file.sync_all())
+            .and_then(|()| rename(&temp, &target))
+            .and_then(|()| sync_folder(&self.path));
+        written.map_err(|error| {
+            // A failed cleanup is ignored; the `.tmp` suffix identifies the leftover file.
+            let _ = fs::remove_file(&temp);
+            Failure::output(target, &error)
+        })
+    }
+
+    /// Creates a temporary file next to the target, so that the rename stays on one file system.
+    fn create_temp_file(&self, name: &str) -> Result<(PathBuf, File), Failure> {
+        let temp = self.path.join(format!(".{name}.{}.tmp", std::process::id()));
+        let create = || OpenOptions::new().write(true).create_new(true).open(&temp);
+        let file = match create() {
+            // Left behind by a killed process that had the same PID.
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
+                fs::remove_file(&temp).and_then(|()| create())
+            }
+            other => other,
+        };
+        match file {
+            Ok(file) => Ok((temp, file)),
+            Err(error) => Err(Failure::output(temp, &error)),
+        }
+    }
+}
+
+/// Renames a file, but fails if `target` exists.
+fn rename_exclusively(source: &Path, target: &Path) -> io::Result<()> {
+    match fs::hard_link(source, target) {
+        Ok(()) => fs::remove_file(source),
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Err(error),
+        // Some file systems have no hard links. There, an empty file reserves the name.
+        Err(_) => File::create_new(target).map(drop).and_then(|()| fs::rename(source, target)),
+    }
+}
+
+/// Whether `path` exists, or will exist once its missing parent directories are created, as `new/../old.toml` does.
+pub(crate) fn is_taken(path: &Path) -> bool {
+    let mut resolved = PathBuf::from(".");
+    for component in path.components() {
+        if component == Component::ParentDir && resolved.symlink_metadata().is_err() {
+            resolved.pop();
+        } else {
+            resolved.push(component);
+        }
+    }
+    resolved.symlink_metadata().is_ok()
+}
+
+/// Reads a UTF-8 or UTF-16 text file and strips any byte order mark.
+pub(crate) fn read_text(path: &Path) -> Result<String, String> {
+    let bytes = fs::read(path).map_err(|error| format!("cannot read the file: {error}"))?;
+    let text = match (utf16(&bytes), no_text(&bytes)) {
+        (Some(text), _) => text,
+        (None, Some((what, help))) => return Err(format!("{what}; {help}")),
+        (None, None) => {
+            String::from_utf8(bytes).map_err(|_| "the file is not valid UTF-8; save it as UTF-8".to_owned())?
+        }
+    };
+    Ok(text.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(text))
+}
+
+/// Syncs a directory so that a rename survives a power failure. Only Unix can open a directory for this.
+#[cfg(unix)]
+fn sync_folder(folder: &Path) -> io::Result<()> {
+    File::open(folder)?.sync_all()
+}
+#[cfg(not(unix))]
+fn sync_folder(_: &Path) -> io::Result<()> {
+    Ok(())
+}
+
+/// Converts a scenario name into a directory name of lowercase letters, digits and single dashes.
+///
+/// Different scenarios may get the same slug; the scenario hash keeps their results apart.
+pub(crate) fn slug(name: &str) -> String {
+    let mut slug = String::new();
+    for c in name.chars() {
+        if slug.len() >= SLUG_MAX_LEN {
+            break;
+        }
+        if c.is_ascii_alphanumeric() {
+            slug.push(c.to_ascii_lowercase());
+        } else if !slug.is_empty() && !slug.ends_with('-') {
+            slug.push('-');
+        }
+    }
+    let kept = slug.trim_end_matches('-').len();
+    slug.truncate(kept);
+    match slug.as_str() {
+        "" => "scenario".to_owned(),
+        // Reserved device names on Windows.
+        "con" | "prn" | "aux" | "nul" => format!("{slug}-scenario"),
+        device if device.len() == 4 && (device.starts_with("com") || device.starts_with("lpt")) => {
+            format!("{slug}-scenario")
+        }
+        _ => slug,
+    }
+}
+
+/// Writes the report formats requested with `--write`.
+pub(crate) fn write_extra_formats(
+    folder: &OutputDir,
+    asked: &[&'static Format],
+    found: Found<'_>,
+    origin: Origin<'_>,
+) -> Result<(), Failure> {
+    for format in asked {
+        if let Some(text) = (format.render)(found, origin) {
+            folder.write(format.file, text.as_bytes())?;
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn file_names(folder: &Path) -> Vec<String> {
+        let mut names: Vec<String> = fs::read_dir(folder)
+            .expect("it is there")
+            .map(|entry| entry.expect("it can be read").file_name().to_string_lossy().into_owned())
+            .collect();
+        names.sort();
+        names
+    }
+
+    #[test]
+    fn failed_write_leaves_the_existing_file_unchanged() {
+        let out = tempfile::tempdir().expect("there is room");
+        let run = OutputDir::for_run(out.path(), "book ch18", "3f9a52c07be14d88", 7).expect("it can be made");
+        assert!(run.path().ends_with("book-ch18/3f9a52c07be1-seed7"), "{:?}", run.path());
+        run.write("result.json", b"first").expect("it can be written");
+        let failed = run.write_with("result.json", |file| {
+            file.write_all(b"sec")?;
+            Err(io::ErrorKind::StorageFull.into())
+        });
+        assert!(matches!(failed, Err(Failure::Output { ref path, .. }) if path.ends_with("result.json")), "{failed:?}");
+        assert_eq!(fs::read(run.path().join("result.json")).expect("it is there"), b"first");
+        assert_eq!(file_names(run.path()), ["result.json"], "no temporary file is left");
+        run.write("result.json", b"second").expect("it can be written");
+        assert_eq!(fs::read(run.path().join("result.json")).expect("it is there"), b"second");
+    }
+
+    #[test]
+    fn create_never_replaces_a_file() {
+        let out = tempfile::tempdir().expect("a temporary directory");
+        let folder = OutputDir::existing(out.path());
+        folder.create("mine.toml", b"first").expect("the name is free");
+        assert!(folder.create("mine.toml", b"second").is_err());
+        assert_eq!(fs::read(out.path().join("mine.toml")).expect("the file exists"), b"first");
+        assert_eq!(file_names(out.path()), ["mine.toml"], "no temporary file is left");
+    }
+
+    #[test]
+    fn read_text_accepts_bom_and_utf16_and_rejects_binary_files() {
+        let folder = tempfile::tempdir().expect("there is room");
+        let file = folder.path().join("x.json");
+        let read = |bytes: &[u8]| {
+            fs::write(&file, bytes).expect("it can be written");
+            read_text(&file)
+        };
+        assert_eq!(read(b"\xef\xbb\xbf{}").as_deref(), Ok("{}"));
+        assert_eq!(read(b"{}").as_deref(), Ok("{}"));
+        assert_eq!(read(b"\xff\xfe{\0}\0").as_deref(), Ok("{}"));
+        assert!(read(b"PK\x03\x04").is_err_and(|why| why.contains("a zip archive")));
+        assert!(read(b"\xe4").is_err_and(|why| why.contains("UTF-8")));
+    }
+
+    #[test]
+    fn error_for_uncreatable_output_directory_names_its_path() {
+        let out = tempfile::tempdir().expect("there is room");
+        let file = out.path().join("file");
+        fs::write(&file, b"").expect("it can be written");
+        let failed = OutputDir::for_run(&file, "a", "b", 1).expect_err("a file is no folder");
+        assert!(failed.to_string().contains("file"), "{failed}");
+    }
+
+    #[test]
+    #[cfg(unix)]
+    fn a_symbolic_link_is_not_followed_out_of_the_output_folder() {
+        let (out, elsewhere) = (tempfile::tempdir().expect("room"), tempfile::tempdir().expect("room"));
+        std::os::unix::fs::symlink(elsewhere.path(), out.path().join("plan")).expect("links work");
+        assert!(OutputDir::for_run(out.path(), "plan", "abc", 1).is_err());
+        assert_eq!(file_names(elsewhere.path()), Vec::<String>::new());
+    }
+
+    #[test]
+    fn slug_is_a_safe_directory_name_for_any_scenario_name() {
+        let slugs = ["../../etc/passwd", "\u{1b}[31m", "", "..", "NUL", "Größe 3", "a\u{202e}b", "com1"].map(slug);
+        let tame = ["etc-passwd", "31m", "scenario", "scenario", "nul-scenario", "gr-e-3", "a-b", "com1-scenario"];
+        assert_eq!(slugs, tame);
+        assert_eq!(slug(&"x".repeat(500)).len(), SLUG_MAX_LEN);
+    }
+}

@@ -1,0 +1,102 @@
+//! Maintains `index.md` in the output directory: a table of all results with the first line of each report.
+
+use std::fs;
+use std::io::{BufRead, BufReader};
+use std::path::{Path, PathBuf};
+
+use rollproof::report::safe::escaped;
+
+use super::files::OutputDir;
+use crate::cli::exit::Failure;
+
+/// Name of the index file at the top of the output directory.
+const INDEX_FILE: &str = "index.md";
+/// The report in each result directory, whose first line goes into the index.
+const REPORT_FILE: &str = "report.txt";
+
+/// First line of the index. An `index.md` that starts differently is not ours and is left alone.
+const INDEX_HEADING: &str = "# Results of rollproof\n";
+
+/// Regenerates the index from the results in `out`. Leaves an `index.md` that rollproof did not write unchanged.
+///
+/// # Errors
+/// If the index cannot be written.
+pub(crate) fn update(out: &Path) -> Result<(), Failure> {
+    if fs::read(out.join(INDEX_FILE)).is_ok_and(|bytes| !bytes.starts_with(INDEX_HEADING.as_bytes())) {
+        return Ok(());
+    }
+    let mut text = format!("{INDEX_HEADING}\n| result | summary |\n|---|---|\n");
+    for scenario in subdirectories(out) {
+        for result in subdirectories(&scenario).into_iter().filter(|folder| is_result_dir(folder)) {
+            let Some(found) = first_line(&result.join(REPORT_FILE)) else { continue };
+            let place = result.strip_prefix(out).unwrap_or(&result).to_string_lossy().replace('\\', "/");
+            text.push_str(&format!("| [{place}]({place}/) | {} |\n", escape_cell(&found)));
+        }
+    }
+    OutputDir::existing(out).write(INDEX_FILE, text.as_bytes())
+}
+
+/// The sorted subdirectories of `of`, without symbolic links. Empty if it cannot be read.
+fn subdirectories(of: &Path) -> Vec<PathBuf> {
+    let inside = fs::read_dir(of).into_iter().flatten().filter_map(|entry| Some(entry.ok()?.path()));
+    let mut found: Vec<PathBuf> = inside.filter(|path| path.is_dir() && !path.is_symlink()).collect();
+    found.sort();
+    found
+}
+
+/// Whether a directory is named like a result: 12 hex digits followed by a dash.
+fn is_result_dir(folder: &Path) -> bool {
+    let name = folder.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
+    name.split_once('-').is_some_and(|(hash, _)| hash.len() == 12 && hash.chars().all(|c| c.is_ascii_hexdigit()))
+}
+
+fn first_line(file: &Path) -> Option<String> {
+    let mut line = String::new();
+    BufReader::new(fs::File::open(file).ok()?).read_line(&mut line).ok()?;
+    Some(line.trim_end().to_owned())
+}
+
+/// Escapes text for a Markdown table cell.
+fn escape_cell(text: &str) -> String {
+    let mut cell = String::new();
+    for c in escaped(text).chars() {
+        if matches!(c, '|' | '<' | '>' | '[' | ']' | '`' | '*' | '_' | '\\') {
+            cell.push('\\');
+        }
+        cell.push(c);
+    }
+    cell
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn index_lists_each_result_with_its_verdict_and_is_stable() {
+        let out = tempfile::tempdir().expect("there is room");
+        for (folder, report) in [
+            ("b/0123456789ab-seed1", "✓ HOLDS\n  more"),
+            ("a/ba9876543210-prove-1", "✗ REFUTED: a|b\n"),
+            ("a/other", "mine"),
+        ] {
+            let folder = out.path().join(folder);
+            fs::create_dir_all(&folder).expect("it can be made");
+            fs::write(folder.join(REPORT_FILE), report).expect("it can be written");
+        }
+        fs::create_dir_all(out.path().join("c/empty")).expect("it can be made");
+        update(out.path()).expect("it can be written");
+        let first = fs::read_to_string(out.path().join(INDEX_FILE)).expect("it is there");
+        let rows: Vec<&str> = first.lines().skip(4).collect();
+        let want = [
+            "| [a/ba9876543210-prove-1](a/ba9876543210-prove-1/) | ✗ REFUTED: a\\|b |",
+            "| [b/0123456789ab-seed1](b/0123456789ab-seed1/) | ✓ HOLDS |",
+        ];
+        assert_eq!(rows, want);
+        update(out.path()).expect("it can be written again");
+        assert_eq!(first, fs::read_to_string(out.path().join(INDEX_FILE)).expect("it is there"));
+        fs::write(out.path().join(INDEX_FILE), "my own page").expect("it can be written");
+        update(out.path()).expect("it is left alone");
+        assert_eq!(fs::read_to_string(out.path().join(INDEX_FILE)).expect("it is there"), "my own page");
+    }
+}

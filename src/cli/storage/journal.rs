@@ -1,0 +1,230 @@
+//! A journal file of a proof's completed batches or a comparison's completed runs, for resuming after an interruption.
+//!
+//! The first line identifies the request; a different request starts a new journal. Each further line is a checksum
+//! followed by one batch or run. A truncated or corrupt line is dropped, along with everything after it.
+
+use std::collections::BTreeMap;
+use std::fs::{File, OpenOptions};
+use std::io::{BufRead, BufReader, Write};
+use std::path::{Path, PathBuf};
+
+use rollproof::prove::drawn::Drawn;
+use rollproof::prove::tally::Tally;
+use rollproof::prove::{Journal, Violations};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::cli::exit::{Failure, JOURNAL_FILE};
+
+/// Completed batches or runs by name, backed by an append-only file.
+pub(crate) struct FileJournal<T> {
+    known: BTreeMap<String, T>,
+    /// Results from the shards that are being merged.
+    joined: BTreeMap<String, T>,
+    /// The open file, or the error that stopped journaling. The search continues without a journal to reach a verdict.
+    file: Result<(File, PathBuf), Failure>,
+    /// Whether a write error is fatal. True for a shard, whose only output is its journal.
+    is_needed: bool,
+}
+
+impl<T: DeserializeOwned + Serialize> FileJournal<T> {
+    /// Opens or creates the journal in `folder`. `asked` is one line that identifies the request.
+    ///
+    /// # Errors
+    /// If `is_needed` is set and the file cannot be written.
+    pub(crate) fn open(
+        folder: Result<&Path, &Failure>,
+        asked: &str,
+        is_needed: bool,
+    ) -> Result<FileJournal<T>, Failure> {
+        let mut known = BTreeMap::new();
+        let file = folder.map_err(Failure::clone).and_then(|folder| {
+            let path = folder.join(JOURNAL_FILE);
+            if path.is_symlink() {
+                return Err(Failure::output(path, &"the path is a symbolic link, which rollproof does not follow"));
+            }
+            let sound;
+            (known, sound) = parse_journal(&std::fs::read_to_string(&path).unwrap_or_default(), asked);
+            let file = open_truncated(&path, sound, asked).map_err(|error| Failure::output(&path, &error))?;
+            Ok((file, path))
+        });
+        match file {
+            Err(failure) if is_needed => Err(failure),
+            file => Ok(FileJournal { known, joined: BTreeMap::new(), file, is_needed }),
+        }
+    }
+
+    /// Checks that all writes have succeeded so far.
+    ///
+    /// # Errors
+    /// The error that stopped journaling.
+    pub(crate) fn write_status(&self) -> Result<(), Failure> {
+        self.file.as_ref().map(drop).map_err(Failure::clone)
+    }
+
+    fn add(&mut self, name: &str, found: &T) -> Result<(), String> {
+        let Ok((file, path)) = &self.file else { return Ok(()) };
+        match append(file, name, found) {
+            Err(error) if self.is_needed => return Err(format!("cannot write `{}`: {error}", path.display())),
+            Err(error) => self.file = Err(Failure::output(path, &error)),
+            Ok(()) => {}
+        }
+        Ok(())
+    }
+
+    /// Makes the results of shards of the same request available for lookup.
+    pub(crate) fn set_shard_results(&mut self, others: BTreeMap<String, T>) {
+        self.joined = others;
+    }
+
+    /// The number of batches or runs that the file held when it was opened.
+    pub(crate) fn count(&self) -> usize {
+        self.known.len()
+    }
+}
+
+/// The request recorded in the journal in `folder`, or `None` if there is no journal.
+pub(crate) fn read_request(folder: &Path) -> Option<String> {
+    let mut line = String::new();
+    BufReader::new(File::open(folder.join(JOURNAL_FILE)).ok()?).read_line(&mut line).ok()?;
+    line.strip_suffix('\n').map(str::to_owned)
+}
+
+/// The completed batches or runs in the journal in `folder`.
+pub(crate) fn read_entries<T: DeserializeOwned>(folder: &Path) -> BTreeMap<String, T> {
+    let text = std::fs::read_to_string(folder.join(JOURNAL_FILE)).unwrap_or_default();
+    let asked = text.lines().next().unwrap_or_default();
+    parse_journal(&text, asked).0
+}
+
+/// Parses a journal, and returns its entries and the length in bytes of its valid prefix.
+fn parse_journal<T: DeserializeOwned>(text: &str, asked: &str) -> (BTreeMap<String, T>, usize) {
+    let mut known = BTreeMap::new();
+    let mut lines = text.split_inclusive('\n');
+    let Some(head) = lines.next().filter(|head| head.strip_suffix('\n') == Some(asked)) else { return (known, 0) };
+    let mut sound = head.len();
+    for line in lines {
+        let Some((name, found)) = line.strip_suffix('\n').and_then(parse_line) else { break };
+        known.insert(name, found);
+        sound += line.len();
+    }
+    (known, sound)
+}
+
+fn parse_line<T: DeserializeOwned>(line: &str) -> Option<(String, T)> {
+    let (sum, text) = line.split_once(' ')?;
+    (sum == checksum(text)).then_some(())?;
+    serde_json::from_str(text).ok()
+}
+
+fn checksum(text: &str) -> String {
+    format!(
+        "{:08x}",
+        text.bytes().fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193))
+    )
+}
+
+fn append(mut file: &File, name: &str, found: &impl Serialize) -> std::io::Result<()> {
+    let text = serde_json::to_string(&(name, found))?;
+    file.write_all(format!("{} {text}\n", checksum(&text)).as_bytes())?;
+    file.flush()
+}
+
+/// Opens the journal for appending, truncated to `sound` bytes. Writes `asked` as the first line if that leaves it
+/// empty.
+fn open_truncated(path: &Path, sound: usize, asked: &str) -> std::io::Result<File> {
+    let mut file = OpenOptions::new().create(true).truncate(false).write(true).open(path)?;
+    file.set_len(sound as u64)?;
+    std::io::Seek::seek(&mut file, std::io::SeekFrom::End(0))?;
+    if sound == 0 {
+        writeln!(file, "{asked}")?;
+    }
+    Ok(file)
+}
+
+/// A completed batch of a proof.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct StoredBatch {
+    tally: Tally,
+    violations: Option<Violations>,
+}
+
+impl Journal for FileJournal<StoredBatch> {
+    fn known(&self, batch: &str) -> Option<Tally> {
+        let joined = || {
+            let stored = self.joined.get(batch)?;
+            // If this write fails, the batch is still in its shard.
+            let _ = self.file.as_ref().map(|(file, _)| append(file, batch, stored));
+            Some(stored)
+        };
+        self.known.get(batch).or_else(joined).map(|stored| stored.tally.clone())
+    }
+
+    fn keep(&mut self, batch: &str, tally: &Tally) -> Result<(), String> {
+        self.add(batch, &StoredBatch { tally: tally.clone(), violations: None })
+    }
+
+    fn known_violations(&self, batch: &str) -> Option<Violations> {
+        self.known.get(batch).or_else(|| self.joined.get(batch))?.violations.clone()
+    }
+
+    fn keep_with_violations(&mut self, batch: &str, tally: &Tally, violations: &Violations) -> Result<(), String> {
+        self.add(batch, &StoredBatch { tally: tally.clone(), violations: Some(violations.clone()) })
+    }
+}
+
+impl Journal for FileJournal<Drawn> {
+    /// A comparison has runs, and no batches.
+    fn known(&self, _: &str) -> Option<Tally> {
+        None
+    }
+
+    fn keep(&mut self, _: &str, _: &Tally) -> Result<(), String> {
+        Ok(())
+    }
+
+    fn known_run(&self, run: &str) -> Option<Drawn> {
+        self.known.get(run).or_else(|| self.joined.get(run)).cloned()
+    }
+
+    fn keep_run(&mut self, run: &str, drawn: &Drawn) -> Result<(), String> {
+        match self.known.contains_key(run) {
+            true => Ok(()),
+            false => self.add(run, drawn),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn append_batch(folder: &Path, runs: u64) {
+        let mut journal = FileJournal::<StoredBatch>::open(Ok(folder), "{}", true).expect("it opens");
+        journal.keep(&format!("batch/{runs}"), &Tally { runs, ..Tally::default() }).expect("it is written");
+    }
+
+    #[test]
+    fn reopened_journal_restores_batches_and_drops_a_truncated_line() {
+        let folder = tempfile::tempdir().expect("there is room");
+        append_batch(folder.path(), 1);
+        append_batch(folder.path(), 2);
+        let path = folder.path().join(JOURNAL_FILE);
+        let whole = std::fs::read(&path).expect("it is there");
+        std::fs::write(&path, &whole[..whole.len() - 3]).expect("it can be cut");
+        let journal = FileJournal::<StoredBatch>::open(Ok(folder.path()), "{}", true).expect("it opens");
+        assert_eq!(journal.known("batch/1").map(|tally| tally.runs), Some(1));
+        assert_eq!(journal.known("batch/2"), None);
+        drop(journal);
+        append_batch(folder.path(), 2);
+        assert_eq!(std::fs::read(&path).expect("it is there"), whole);
+    }
+
+    #[test]
+    fn different_request_starts_an_empty_journal() {
+        let folder = tempfile::tempdir().expect("there is room");
+        append_batch(folder.path(), 1);
+        let other = FileJournal::<StoredBatch>::open(Ok(folder.path()), "{\"faults\":2}", true).expect("it opens");
+        assert_eq!(other.count(), 0);
+    }
+}

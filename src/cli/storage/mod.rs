@@ -1,0 +1,8 @@
+//! The files that commands write: results, journals, shards, baselines and patches.
+
+pub(super) mod baseline;
+pub(super) mod files;
+pub(super) mod index;
+pub(super) mod journal;
+pub(super) mod patch;
+pub(super) mod shard;

@@ -1,0 +1,210 @@
+//! The patch of `rollproof advise`: verifies it, writes its folder, and works out the commands that apply it.
+
+use std::fs;
+use std::path::{Component, Path, PathBuf};
+
+use rollproof::prove::Work;
+use rollproof::prove::advise::Advice;
+use rollproof::prove::patch::{Patch, Verified};
+use rollproof::report::patch_text::Procedure;
+use rollproof::scenario::Scenario;
+
+use super::files::OutputDir;
+use crate::cli::args::ScenarioArgs;
+use crate::cli::exit::{Failure, search_failure};
+use crate::cli::input::plan::{Manifests, Source};
+
+/// The most kubectl commands that are printed instead of the script that contains them.
+const COMMANDS_MAX: usize = 4;
+/// The most input files that a printed command lists.
+const FILES_MAX: usize = 20;
+/// The file names that kustomize looks for in a directory.
+const KUSTOMIZATIONS: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
+/// Prefixes of the fields that kustomize applies after a kustomization's components. They can override a patch, or
+/// rename the objects so that it does not find them.
+const FIELDS_APPLIED_AFTER_COMPONENTS: [&str; 6] =
+    ["namePrefix", "nameSuffix", "patches", "replicas", "replacements", "transformers"];
+
+fn internal_error(error: &dyn std::fmt::Display) -> Failure {
+    Failure::Internal { message: format!("the patched manifests cannot be imported: {error}"), seed: None }
+}
+
+/// Translates the advice into a patch of the manifests that `scenario` came from.
+pub(crate) fn from_advice(advice: &Advice, scenario: &Scenario, manifests: &Manifests) -> Result<Patch, Failure> {
+    Patch::new(advice, scenario, &manifests.files, &manifests.options).map_err(|error| internal_error(&error))
+}
+
+/// Simulates the patched manifests with the options of the command line.
+pub(crate) fn verify(
+    patch: &Patch,
+    manifests: &Manifests,
+    plan: &ScenarioArgs,
+    seeds: u64,
+    work: &mut Work<'_>,
+) -> Result<Verified, Failure> {
+    let imported = patch.import(&manifests.options).map_err(|it| internal_error(&it))?;
+    let mut plan = plan.clone();
+    // An override of a patched key describes the manifests before the patch.
+    let is_patched =
+        |set: &String| set.split_once('=').is_some_and(|(path, _)| patch.included.iter().any(|it| it == path.trim()));
+    plan.overrides.retain(|set| !is_patched(set));
+    // The patch may remove the input that an `--accept` id refers to, which would make that id unknown.
+    let accept = std::mem::take(&mut plan.accept);
+    let source = Source::Manifests(Box::new(Manifests {
+        imported,
+        files: Default::default(),
+        options: manifests.options.clone(),
+    }));
+    let patched = source.scenario(&plan).map_err(|it| internal_error(&it))?;
+    let still_open = |id: &String| patched.gaps.iter().any(|gap| gap.id == *id);
+    let accept: Vec<String> = accept.into_iter().filter(still_open).collect();
+    let patched = patched.accepting(&accept).map_err(|it| internal_error(&it))?;
+    patch.verify(&patched, seeds, work).map_err(search_failure)
+}
+
+/// Creates `folder` with all the files, or creates nothing if a write fails.
+pub(crate) fn write(folder: &Path, files: &[(String, String)]) -> Result<(), Failure> {
+    let (Some(parent), Some(name)) = (folder.parent(), folder.file_name()) else {
+        return Err(Failure::output(folder, &"the path does not end in a directory name"));
+    };
+    let temporary = parent.join(format!(".rollproof-patch.{}.tmp", std::process::id()));
+    let error = |reason: &dyn std::fmt::Display| Failure::output(folder, reason);
+    fs::create_dir_all(parent).and_then(|()| fs::create_dir(&temporary)).map_err(|it| error(&it))?;
+    let staging = OutputDir::existing(&temporary);
+    let written = files.iter().try_for_each(|(name, text)| staging.create(name, text.as_bytes()));
+    // Renaming fails if a file or a directory with contents has appeared under that name.
+    written.and_then(|()| fs::rename(&temporary, parent.join(name)).map_err(|it| error(&it))).map_err(|failure| {
+        let _ = fs::remove_dir_all(&temporary);
+        if let Failure::Output { reason, .. } = &failure { error(reason) } else { failure }
+    })
+}
+
+fn command_words<const N: usize>(fixed: &str, paths: [&Path; N]) -> Vec<String> {
+    let paths = paths.into_iter().map(|path| path_argument(path).to_string_lossy().into_owned());
+    fixed.split(' ').map(str::to_owned).chain(paths).collect()
+}
+
+/// The path in a form that no program takes for an option.
+fn path_argument(path: &Path) -> PathBuf {
+    if path.to_string_lossy().starts_with('-') { Path::new(".").join(path) } else { path.to_owned() }
+}
+
+/// The ways to apply a patch in `folder` to the kind of input that `plan` names.
+pub(crate) fn apply_procedures(patch: &Patch, folder: &Path, plan: &ScenarioArgs) -> Vec<Procedure> {
+    let mut commands = patch.kubectl_commands(&path_argument(folder));
+    if commands.is_empty() {
+        return Vec::new();
+    }
+    if commands.len() > COMMANDS_MAX {
+        commands = vec![command_words("sh", [&folder.join(Patch::SCRIPT)])];
+    }
+    let context = plan.sources.context.iter().flat_map(|name| ["--context".to_owned(), name.clone()]);
+    commands.iter_mut().for_each(|command| command.extend(context.clone()));
+    if patch.sources().is_empty() {
+        return vec![Procedure::new("Apply the patch to the cluster, and copy it into your manifests:", commands)];
+    }
+    let directory = plan.scenario.as_deref().filter(|_| plan.more.is_empty()).map(directory_of);
+    if let Some(procedure) = directory.and_then(|it| kustomization_procedure(it, folder, plan.sources.render)) {
+        return vec![procedure];
+    }
+    if plan.sources.render && directory.is_some_and(|it| it.join("Chart.yaml").is_file()) {
+        // The rendered objects have the names of a placeholder release.
+        return vec![Procedure::new(
+            "Copy the changes into the chart's values or templates, and run `helm upgrade`.",
+            Vec::new(),
+        )];
+    }
+    match new_kustomization_procedure(patch.sources(), folder) {
+        Some(procedure) => vec![procedure, Procedure::new("Or patch the objects that are in the cluster:", commands)],
+        None => vec![Procedure::new(
+            "Add the folder to `components` in your kustomization.yaml, or patch the objects that are in the cluster:",
+            commands,
+        )],
+    }
+}
+
+/// The directory that an argument stands for, if it names a kustomization or a chart by its file.
+fn directory_of(path: &Path) -> &Path {
+    match path.parent().filter(|_| KUSTOMIZATIONS.iter().chain(&["Chart.yaml"]).any(|name| path.ends_with(name))) {
+        Some(parent) if parent.as_os_str().is_empty() => Path::new("."),
+        parent => parent.unwrap_or(path),
+    }
+}
+
+/// Adds the patch to the kustomization in `directory`, or to a new overlay if it was planned for the rendered output
+/// and would not have the same effect inside.
+fn kustomization_procedure(directory: &Path, folder: &Path, is_rendered: bool) -> Option<Procedure> {
+    let text = KUSTOMIZATIONS.iter().find_map(|name| fs::read_to_string(directory.join(name)).ok())?;
+    let overrides = |line: &str| {
+        FIELDS_APPLIED_AFTER_COMPONENTS.iter().any(|field| line.trim_start_matches([' ', '"']).starts_with(field))
+    };
+    let (base, folder) = (directory.canonicalize().ok()?, folder.canonicalize().ok()?);
+    let add = |from: &Path| {
+        [
+            command_words("kustomize edit add component", [&relative_path(&folder, from)]),
+            command_words("kubectl apply -k .", []),
+        ]
+    };
+    if !(is_rendered && text.lines().any(overrides)) {
+        let enter = (directory != Path::new(".")).then(|| command_words("cd", [directory]));
+        return Some(Procedure::new(
+            "Add the patch to your kustomization, and apply it:",
+            enter.into_iter().chain(add(&base)).collect(),
+        ));
+    }
+    let name = base.file_name()?.to_string_lossy();
+    let mut overlays = (1..).map(|number| base.with_file_name(format!("{name}-patched{}", "-new".repeat(number - 1))));
+    let overlay = overlays.find(|path| path.symlink_metadata().is_err())?;
+    let shown = relative_path(&overlay, &Path::new(".").canonicalize().ok()?);
+    let create = [
+        command_words("mkdir", [&shown]),
+        command_words("cd", [&shown]),
+        command_words("kustomize create --resources", [&relative_path(&base, &overlay)]),
+    ];
+    let purpose =
+        "Your kustomization renames or patches objects after its components, so apply the patch in an overlay:";
+    Some(Procedure::new(purpose, create.into_iter().chain(add(&overlay)).collect()))
+}
+
+/// Creates a kustomization in the working directory, if it has none and kustomize would load all the files from there.
+fn new_kustomization_procedure(sources: &[String], folder: &Path) -> Option<Procedure> {
+    let here = Path::new(".").canonicalize().ok()?;
+    let local = |name: &String| {
+        let path = Path::new(name).canonicalize().ok()?.strip_prefix(&here).ok()?.to_str()?.to_owned();
+        // `--resources` takes a comma-separated list of patterns.
+        (!path.contains([',', '*', '?', '['])).then_some(path)
+    };
+    if sources.len() > FILES_MAX || KUSTOMIZATIONS.iter().any(|name| Path::new(name).exists()) {
+        return None;
+    }
+    let resources = sources.iter().map(local).collect::<Option<Vec<_>>>()?.join(",");
+    let commands = vec![
+        command_words("kustomize create --resources", [Path::new(&resources)]),
+        command_words("kustomize edit add component", [&relative_path(&folder.canonicalize().ok()?, &here)]),
+        command_words("kubectl apply -k .", []),
+    ];
+    Some(Procedure::new("Apply your manifests with the patch:", commands))
+}
+
+/// The path from the directory `from` to `path`. Both are absolute. kustomize accepts no absolute directories.
+fn relative_path(path: &Path, from: &Path) -> PathBuf {
+    let common = path.components().zip(from.components()).take_while(|(a, b)| a == b).count();
+    from.components().skip(common).map(|_| Component::ParentDir).chain(path.components().skip(common)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_folder_is_written_whole_or_not_at_all() {
+        let parent = tempfile::tempdir().unwrap();
+        let (folder, file) = (parent.path().join("fixes"), |name: &str| (name.to_owned(), "text".to_owned()));
+        let failed = write(&folder, &[file("a.yaml"), file("missing/b.yaml")]);
+        assert!(matches!(&failed, Err(Failure::Output { path, .. }) if *path == folder), "{failed:?}");
+        assert_eq!(fs::read_dir(parent.path()).unwrap().count(), 0);
+        write(&folder, &[file("a.yaml"), file("b.yaml")]).unwrap();
+        assert!(write(&folder, &[file("c.yaml")]).is_err());
+        assert_eq!([parent.path(), &folder].map(|path| fs::read_dir(path).unwrap().count()), [1, 2]);
+    }
+}

@@ -1,0 +1,238 @@
+//! A shard of a proof or comparison on disk: a directory with a journal and a metadata file.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use rollproof::config::printed;
+use rollproof::prove::Part;
+use rollproof::report::json;
+use rollproof::report::safe::escaped;
+use rollproof::scenario::grid::Grid;
+use rollproof::scenario::{self, Refused, Scenario};
+use rollproof::sim::MODEL_VERSION;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+
+use super::files::OutputDir;
+use super::journal;
+use crate::cli::exit::{Exit, Failure};
+use crate::cli::output::terminal::Terminal;
+
+/// Name of the metadata file in a shard's directory.
+pub(crate) const METADATA_FILE: &str = "part.json";
+/// Maximum depth of a shard's directory below `--out`.
+const MAX_DEPTH: usize = 2;
+
+/// Metadata of a shard: its number, the shard count, and the command and scenarios that it ran.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct ShardMetadata {
+    pub(crate) part: u32,
+    pub(crate) of: u32,
+    /// The original command without `--shard` and `--out`. Empty in shards of earlier releases.
+    #[serde(default)]
+    pub(crate) words: Vec<String>,
+    /// A proof's scenario, or a comparison's base scenario followed by its variants.
+    #[serde(default)]
+    pub(crate) plans: Vec<StoredScenario>,
+    /// How a comparison's variants were derived. Absent for a proof and in shards of earlier releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) grid: Option<Grid>,
+}
+
+impl ShardMetadata {
+    pub(crate) fn new(part: Part, words: Vec<String>, plans: &[&Scenario]) -> ShardMetadata {
+        let plans = plans.iter().map(|plan| StoredScenario::of(plan)).collect();
+        ShardMetadata { part: part.number, of: part.of, words, plans, grid: None }
+    }
+}
+
+/// A copy of a scenario stored in a shard, because the original files may be on another machine.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct StoredScenario {
+    /// The name for a scenario without a `name` key. Adding that key to the TOML would change the scenario's hash.
+    name: String,
+    toml: String,
+    /// The `FILE:LINE` of each workload in the original input. Empty in shards of earlier releases.
+    #[serde(default)]
+    locations: BTreeMap<String, String>,
+}
+
+impl StoredScenario {
+    fn of(plan: &Scenario) -> StoredScenario {
+        StoredScenario { name: plan.name.clone(), toml: printed::document(&plan.table), locations: plan.locations() }
+    }
+
+    pub(crate) fn parse(&self) -> Result<Scenario, Refused> {
+        let plan = scenario::parse(&format!("{}.toml", self.name), &self.toml, &[], None)?;
+        Ok(plan.with_locations(self.locations.clone()))
+    }
+}
+
+/// A completed shard found on disk.
+#[derive(Debug)]
+pub(crate) struct CompletedShard {
+    pub(crate) folder: PathBuf,
+    pub(crate) note: ShardMetadata,
+    /// Everything that the shard's results depend on, as one line of JSON.
+    pub(crate) question: String,
+}
+
+/// Appends the shard number and count, if any, to the name of a result directory.
+pub(crate) fn folder_name(name: String, part: Option<Part>) -> String {
+    match part {
+        Some(part) => format!("{name}-part-{}-of-{}", part.number, part.of),
+        None => name,
+    }
+}
+
+/// Finishes a shard and reports it. The metadata file is written last, so that it exists only for a complete shard.
+pub(crate) fn finish(
+    folder: &OutputDir,
+    note: &ShardMetadata,
+    done: &str,
+    terminal: &mut Terminal,
+) -> Result<Exit, Failure> {
+    folder.write(METADATA_FILE, json::render(note).as_bytes())?;
+    let path = folder.path().to_string_lossy().into_owned();
+    terminal.print(&format!(
+        "shard {} of {} finished: {done} saved in {}\nrun `rollproof merge` to combine the shards when all have \
+         finished\n",
+        note.part,
+        note.of,
+        escaped(&path)
+    ))?;
+    Ok(Exit::Holds)
+}
+
+/// Finds the completed shards in and below `folders`, visiting subdirectories in name order.
+pub(crate) fn find(folders: &[PathBuf]) -> Result<Vec<CompletedShard>, Failure> {
+    let mut notes = Vec::new();
+    folders.iter().for_each(|folder| find_below(folder, MAX_DEPTH, &mut notes));
+    let found = |(folder, note): (PathBuf, ShardMetadata)| match journal::read_request(&folder) {
+        Some(question) => Ok(CompletedShard { folder, note, question }),
+        None => Err(damaged_file_error(&folder.join(crate::cli::exit::JOURNAL_FILE))),
+    };
+    notes.into_iter().map(found).collect()
+}
+
+/// The error for a damaged or incompatible shard file.
+pub(crate) fn damaged_file_error(file: &Path) -> Failure {
+    Failure::Input(format!(
+        "error: shard file `{}` is damaged or from an incompatible version of rollproof\n  help: run that shard again",
+        escaped(&file.to_string_lossy())
+    ))
+}
+
+fn find_below(folder: &Path, depth: usize, notes: &mut Vec<(PathBuf, ShardMetadata)>) {
+    let note =
+        std::fs::read_to_string(folder.join(METADATA_FILE)).ok().and_then(|text| serde_json::from_str(&text).ok());
+    if let Some(note) = note {
+        return notes.push((folder.to_owned(), note));
+    }
+    let Some(depth) = depth.checked_sub(1) else { return };
+    let Ok(entries) = std::fs::read_dir(folder) else { return };
+    let mut inside: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).filter(|path| path.is_dir()).collect();
+    inside.sort();
+    inside.iter().for_each(|path| find_below(path, depth, notes));
+}
+
+/// The combined results of all shards of one request.
+pub(crate) struct MergedShards<T> {
+    /// The first shard's directory, for error messages.
+    folder: PathBuf,
+    question: String,
+    plans: Vec<Scenario>,
+    grid: Option<Grid>,
+    found: BTreeMap<String, T>,
+}
+
+impl<T: DeserializeOwned> MergedShards<T> {
+    pub(crate) fn of(parts: &[CompletedShard]) -> Result<MergedShards<T>, Failure> {
+        let first = &parts[0];
+        let plans = first.note.plans.iter().map(|plan| plan.parse().ok()).collect::<Option<Vec<Scenario>>>();
+        Ok(MergedShards {
+            folder: first.folder.clone(),
+            question: first.question.clone(),
+            plans: plans.ok_or_else(|| damaged_file_error(&first.folder.join(METADATA_FILE)))?,
+            grid: first.note.grid.clone(),
+            found: parts.iter().flat_map(|part| journal::read_entries(&part.folder)).collect(),
+        })
+    }
+}
+
+impl<T> MergedShards<T> {
+    /// The request that the shards were run for, as one line of JSON.
+    pub(crate) fn request(&self) -> &str {
+        &self.question
+    }
+
+    /// How a comparison's variants were derived, if the shards say so.
+    pub(crate) const fn grid(&self) -> Option<&Grid> {
+        self.grid.as_ref()
+    }
+
+    /// The base scenario and, for a comparison, its variants.
+    pub(crate) fn scenarios(&self) -> Result<(Scenario, &[Scenario]), Failure> {
+        let (first, others) =
+            self.plans.split_first().ok_or_else(|| damaged_file_error(&self.folder.join(METADATA_FILE)))?;
+        Ok((first.clone(), others))
+    }
+
+    /// The shards' results for this request. The results of an earlier release are dropped and computed again.
+    pub(crate) fn into_results(self, question: &str, terminal: &Terminal) -> Result<BTreeMap<String, T>, Failure> {
+        if self.question == question {
+            return Ok(self.found);
+        }
+        if let Some(Release { model, program }) = earlier_release(&self.question, question) {
+            let program = program.map(|number| number.to_string()).join(".");
+            terminal.note(&format!(
+                "note: the shards were run by rollproof {program} with model version {model}, and this is {} with \
+                 model version {MODEL_VERSION}; all of their runs are repeated here",
+                env!("CARGO_PKG_VERSION")
+            ));
+            return Ok(BTreeMap::new());
+        }
+        Err(Failure::Input(format!(
+            "error: shard `{}` was created by a different version of rollproof: {}\n  help: merge the shards with \
+             that version, or run them again with this version",
+            escaped(&self.folder.to_string_lossy()),
+            describe_difference(&self.question, question)
+        )))
+    }
+}
+
+/// The versions that a stored request records.
+#[derive(PartialEq, PartialOrd)]
+struct Release {
+    model: u32,
+    /// Major, minor and patch version.
+    program: [u32; 3],
+}
+
+/// The release that wrote a stored request, if it is earlier than this one and nothing else differs.
+fn earlier_release(stored: &str, current: &str) -> Option<Release> {
+    let split = |request: &str| {
+        let mut fields = serde_json::from_str::<Map<String, Value>>(request).ok()?;
+        let model = fields.remove("model")?.as_str()?.parse().ok()?;
+        let program = fields.remove("program")?;
+        let mut numbers = program.as_str()?.split(['.', '-']).map(|number| number.parse().ok());
+        Some((Release { model, program: [numbers.next()??, numbers.next()??, numbers.next()??] }, fields))
+    };
+    let ((release, request), (own_release, own_request)) = (split(stored)?, split(current)?);
+    (release < own_release && request == own_request).then_some(release)
+}
+
+/// Describes how two stored JSON requests differ.
+pub(crate) fn describe_difference(one: &str, other: &str) -> String {
+    let [one, other] = [one, other].map(|text| serde_json::from_str::<Map<String, Value>>(text).unwrap_or_default());
+    if one.contains_key("plans") != other.contains_key("plans") {
+        return "one shard is from `prove` and the other from `compare`".to_owned();
+    }
+    let keys: BTreeSet<&String> = one.keys().chain(other.keys()).collect();
+    let differ = keys.into_iter().filter(|key| one.get(*key) != other.get(*key));
+    format!(
+        "the shards were run with different inputs: {}",
+        differ.map(|key| escaped(key).into_owned()).collect::<Vec<_>>().join(", ")
+    )
+}

@@ -1,0 +1,378 @@
+//! Decides whether the violations of a run with faults are ordinary, a residual risk (unavoidable) or a flaw
+//! (avoidable).
+//!
+//! Harm is *ordinary* if a control run without an upgrade does as much. Beyond that, it is a *residual risk* if a
+//! control run with the unavoidable events of the run does as much, and otherwise a *flaw*. Each workload is compared
+//! on its time at risk and on its longest total outage.
+
+use std::borrow::Cow;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::AtomicBool;
+
+use super::control::{ControlRuns, ControlSample, ControlSpec, InjectedFault, WorstHarm};
+use super::cost::{Cost, with_tolerance};
+use super::unavoidable::{self, HandoverReplay};
+use super::violations::{Measure, ViolatingRun, Violation, ViolationClass};
+use crate::base::{ColdSort, Span};
+use crate::config::{Value, ValueKind};
+use crate::fault::Target;
+use crate::observe::handovers::{Handover, HandoverKind};
+use crate::observe::laws::{self, Objective};
+use crate::prove::comparison::drawn::to_nanos;
+use crate::scenario::{Scenario, Severity};
+use crate::sim::outcome::{LIMIT, Verdict};
+use crate::sim::{InternalError, Outcome};
+use crate::world::ids::AppId;
+
+/// How many of the most harmful control runs (same faults, no upgrade) are repeated, in rotation, with the upgrade's
+/// unavoidable events.
+const MAX_REPLAYED_CONTROLS: usize = 3;
+
+/// Whether the scenario sets its own limit on the time at risk for this number of faults.
+pub(crate) fn limits_time_at_risk(plan: &Scenario, faults: u32) -> bool {
+    explicit_limits(plan, faults).contains(laws::NO_EXPOSURE)
+}
+
+/// Compares failing runs with control runs (same faults, no upgrade), for one scenario and one number of faults.
+pub(crate) struct Classifier {
+    controls: ControlRuns,
+    objective: Objective,
+    /// Invariants that `[objective.faults.N]` limits. Violating one counts even if the faults also do so without an
+    /// upgrade.
+    explicit: BTreeSet<&'static str>,
+    /// The workloads whose findings the scenario accepts, each with the accepted severity.
+    accepted: BTreeSet<(AppId, Severity)>,
+    /// The workloads that have their own limit on the time at risk.
+    workload_limits: BTreeMap<AppId, Span>,
+    /// Whether residual risks (unavoidable harm from faults) also refute the plan.
+    strict: bool,
+    /// Whether a provider runs the control plane and the input says nothing about it.
+    assumed_control_plane: bool,
+}
+
+/// The result of classifying one run.
+#[derive(Debug, Default)]
+pub(crate) struct Classification {
+    /// The harm that the same faults do without an upgrade, if that had to be measured.
+    pub(crate) ordinary: Option<Cost>,
+    /// The run's flaws (avoidable harm from faults) or, if it has none, its worst residual risk (unavoidable harm).
+    pub(crate) violations: Vec<Violation>,
+}
+
+/// One way in which a run is worse than the same faults without an upgrade.
+#[derive(Clone, Debug, PartialEq)]
+struct ExcessHarm {
+    law: String,
+    /// The harmed workload, or `None` for the cluster as a whole.
+    app: Option<AppId>,
+    measure: Measure,
+    observed: Span,
+}
+
+impl ExcessHarm {
+    /// The worst value of this excess's measure in the control runs (same faults, no upgrade).
+    fn control_value(&self, controls: &WorstHarm) -> Span {
+        match (self.measure, self.app) {
+            (Measure::TotalOutage, Some(app)) => controls.of_workload(app).outage,
+            (Measure::TimeAtRisk, Some(app)) => controls.of_workload(app).at_risk,
+            (Measure::TimeAtRisk, None) => Span::nanos(controls.cost.exposed),
+            (Measure::TotalOutage, None) | (Measure::Invariant, _) => Span::ZERO,
+        }
+    }
+}
+
+/// The run being classified, with its injected faults.
+#[derive(Clone, Copy)]
+struct RunUnderTest<'r> {
+    outcome: &'r Outcome,
+    faults: &'r [InjectedFault<'r>],
+    stop: &'r AtomicBool,
+}
+
+/// The worst harm in the control runs (same faults, no upgrade) of one run.
+struct ControlComparison {
+    ordinary: WorstHarm,
+    /// The worst harm without an upgrade, including the runs that replay the failovers and reconnections in
+    /// `handovers`.
+    replayed: WorstHarm,
+    handovers: Vec<Handover>,
+}
+
+impl Classifier {
+    /// Creates a classifier. `plan` must already have the objective for this number of faults.
+    pub(crate) fn new(plan: &Scenario, faults: u32) -> Classifier {
+        Classifier {
+            controls: ControlRuns::new(plan),
+            objective: plan.objective.clone(),
+            explicit: explicit_limits(plan, faults),
+            accepted: accepted_harm(plan),
+            workload_limits: plan.workload_limits().clone(),
+            strict: plan.strict,
+            assumed_control_plane: plan.spec.control_plane.managed && plan.layout.control_plane.hidden,
+        }
+    }
+
+    /// A classifier with the same rules for a minimized scenario.
+    pub(crate) fn for_minimized(&self, plan: &Scenario) -> Classifier {
+        let (objective, explicit) = (self.objective.clone(), self.explicit.clone());
+        Classifier {
+            controls: ControlRuns::new(plan),
+            objective,
+            explicit,
+            accepted: accepted_harm(plan),
+            workload_limits: plan.workload_limits().clone(),
+            ..*self
+        }
+    }
+
+    /// Removes the violations that do not refute the plan from `outcome`, and updates its verdict.
+    pub(crate) fn classify(
+        &self,
+        outcome: &mut Outcome,
+        faults: &[InjectedFault<'_>],
+        stop: &AtomicBool,
+    ) -> Result<Classification, InternalError> {
+        if outcome.verdict != Verdict::Refuted || faults.is_empty() {
+            return Ok(Classification::default());
+        }
+        let run = RunUnderTest { outcome, faults, stop };
+        if !outcome.reasons.iter().any(|reason| self.is_excusable(&reason.law)) {
+            let flaws = self.excess_harm(outcome, &WorstHarm::default());
+            return Ok(Classification {
+                ordinary: None,
+                violations: self.violations(run, ViolationClass::Flaw, &flaws, None),
+            });
+        }
+        let sample = self.controls.standard_sample(faults, stop)?;
+        let mut classified = Classification { ordinary: Some(sample.worst.cost.clone()), violations: Vec::new() };
+        let mut refuting = Vec::new();
+        if !self.excess_harm(outcome, &sample.worst).is_empty() {
+            let compared = self.compare_with_controls(run, &sample)?;
+            let (beyond, mut flaws) =
+                (self.excess_harm(outcome, &compared.ordinary), self.excess_harm(outcome, &compared.replayed));
+            let is_providers = self.is_provider_risk(faults, &flaws);
+            if is_providers {
+                flaws.clear();
+            }
+            classified.violations = match (flaws.is_empty(), is_providers) {
+                (false, _) => self.violations(run, ViolationClass::Flaw, &flaws, Some(&compared)),
+                (true, false) => self.violations(run, ViolationClass::Unavoidable, &beyond, Some(&compared)),
+                (true, true) => self.violations(run, ViolationClass::Provider, &beyond, Some(&compared)),
+            };
+            refuting = if self.strict && flaws.is_empty() { beyond } else { flaws };
+        }
+        let refutes = |law: &str| !self.is_excusable(law) || refuting.iter().any(|excess| excess.law == law);
+        outcome.reasons.retain(|reason| refutes(&reason.law));
+        let harms = classified.violations.iter().map(|violation| &violation.example);
+        if let Some(worst) =
+            harms.filter(|example| example.measure != Measure::Invariant).max_by_key(|it| it.severity_key())
+        {
+            let exposure = outcome.reasons.iter_mut().filter(|reason| reason.law == laws::NO_EXPOSURE);
+            exposure.for_each(|reason| reason.message = worst.describe_harm());
+        }
+        outcome.verdict = match outcome.reasons.first() {
+            None => Verdict::Holds,
+            Some(reason) if reason.law == LIMIT => Verdict::Undecided,
+            Some(_) => Verdict::Refuted,
+        };
+        Ok(classified)
+    }
+
+    /// An objective with fixed limits that a run with this time at risk violates, for a counterexample file.
+    pub(crate) fn replay_objective(&self, ordinary: &Cost, at_risk: Option<Span>) -> Objective {
+        let mut objective = self.objective.clone();
+        if self.is_excusable(laws::NO_EXPOSURE) {
+            let limit = |allowed: Span| ordinary.tolerated_time_at_risk().map(|most| allowed + Span::nanos(most));
+            let limit = objective.max_exposed.and_then(limit);
+            // No objective key limits a single workload, so harm to one workload is replayed against the fault-free
+            // limit.
+            if at_risk.is_none_or(|at_risk| limit.is_some_and(|limit| at_risk > limit)) {
+                objective.max_exposed = limit;
+            }
+        }
+        let is_ordinary = |law: &str| law != laws::NO_EXPOSURE && ordinary.laws.contains(law) && self.is_excusable(law);
+        objective.laws.retain(|law| !is_ordinary(law));
+        objective
+    }
+
+    fn is_excusable(&self, law: &str) -> bool {
+        laws::find(law).is_some() && !self.explicit.contains(law)
+    }
+
+    /// Whether the only excess harm is requests at risk after faults in a managed control plane that the input does not
+    /// describe.
+    fn is_provider_risk(&self, faults: &[InjectedFault<'_>], flaws: &[ExcessHarm]) -> bool {
+        self.assumed_control_plane
+            && !flaws.is_empty()
+            && faults.iter().all(|(fault, _)| matches!(fault.target, Target::Master(_)))
+            && flaws.iter().all(|flaw| flaw.law == laws::NO_EXPOSURE && self.is_excusable(&flaw.law))
+    }
+
+    /// The ways in which `outcome` is worse than `controls`, the runs with the same faults but no upgrade.
+    fn excess_harm(&self, outcome: &Outcome, controls: &WorstHarm) -> Vec<ExcessHarm> {
+        let mut all: Vec<ExcessHarm> = Vec::new();
+        for law in outcome.reasons.iter().map(|reason| &reason.law).filter(|law| *law != LIMIT) {
+            let excess = |app, measure, observed| ExcessHarm { law: law.clone(), app, measure, observed };
+            let at_risk = Span::nanos(to_nanos(outcome.requests.exposed_s));
+            if law == laws::NO_EXPOSURE && self.is_excusable(law) {
+                let exceeds = |excess: &ExcessHarm| self.exceeds(excess, controls);
+                let before = all.len();
+                all.extend(outcome.impact.workloads.iter().filter_map(|(app, harm)| {
+                    let measures = [(Measure::TotalOutage, harm.outage), (Measure::TimeAtRisk, harm.at_risk)];
+                    measures.into_iter().map(|(measure, span)| excess(Some(*app), measure, span)).find(exceeds)
+                }));
+                let overall = Some(excess(None, Measure::TimeAtRisk, at_risk));
+                all.extend(overall.filter(|overall| all.len() == before && exceeds(overall)));
+            } else if law == laws::NO_EXPOSURE {
+                all.push(excess(None, Measure::TimeAtRisk, at_risk));
+            } else if !(self.is_excusable(law) && controls.cost.laws.contains(law))
+                && all.iter().all(|known| known.law != *law)
+            {
+                let etcd = outcome.etcd.as_ref().filter(|_| law == laws::ETCD_QUORUM);
+                all.push(excess(
+                    None,
+                    Measure::Invariant,
+                    Span::nanos(etcd.map_or(0, |it| to_nanos(it.quorum_lost_s))),
+                ));
+            }
+        }
+        all
+    }
+
+    fn exceeds(&self, excess: &ExcessHarm, controls: &WorstHarm) -> bool {
+        if excess.measure == Measure::Invariant {
+            return !controls.cost.laws.contains(&excess.law);
+        }
+        let accepts = |severity| excess.app.is_none_or(|app| self.accepted.contains(&(app, severity)));
+        let is_accepted =
+            accepts(Severity::Outage) || excess.measure == Measure::TimeAtRisk && accepts(Severity::Errors);
+        // Harm that the scenario accepts does not count. If any is accepted, neither does the cluster-wide time at
+        // risk, because it includes the accepted workloads.
+        if is_accepted && !self.accepted.is_empty() || excess.app.is_none() && !self.workload_limits.is_empty() {
+            return false;
+        }
+        let control = excess.control_value(controls);
+        let never_recovers = controls.cost.lasts && !control.is_zero();
+        let own = excess.app.and_then(|app| self.workload_limits.get(&app).copied());
+        let limit =
+            own.or(self.objective.max_exposed).unwrap_or_default() + Span::nanos(with_tolerance(control.as_nanos()));
+        !never_recovers && excess.observed > limit
+    }
+
+    /// Searches for more control runs (same faults, no upgrade) that do as much harm as `run`, which exceeds those in
+    /// `ordinary`.
+    fn compare_with_controls(
+        &self,
+        run: RunUnderTest<'_>,
+        ordinary: &ControlSample,
+    ) -> Result<ControlComparison, InternalError> {
+        let harms = |controls: &WorstHarm| {
+            let all = self.excess_harm(run.outcome, controls);
+            // Harm that follows a loss of etcd quorum always counts, even if the faults do as much without an upgrade.
+            let lost_quorum = all.iter().any(|excess| excess.law == laws::ETCD_QUORUM);
+            all.into_iter().filter(move |excess| !lost_quorum && self.is_excusable(&excess.law))
+        };
+        let mut sample = Cow::Borrowed(ordinary);
+        let mut paired = Some(ControlRuns::with_same_seed(run.faults, run.outcome.seed));
+        for excess in harms(&ordinary.worst) {
+            let on_hosts = excess.app.map(|app| self.controls.on_nodes_of(app, run.faults)).unwrap_or_default();
+            for trial in paired.take().into_iter().chain(on_hosts) {
+                if self.exceeds(&excess, &sample.worst)
+                    && let Some(measured) = self.controls.run_additional(trial, run.faults, run.stop)?
+                {
+                    sample.to_mut().add(measured);
+                }
+            }
+        }
+        let injected = run.faults.iter().map(|(_, at)| *at).min().unwrap_or_default();
+        let handovers = unavoidable::overlapping_handovers(&run.outcome.impact, injected);
+        let mut replayed = sample.worst.clone();
+        for excess in harms(&sample.worst).filter(|_| !handovers.is_empty()) {
+            for (replay, trial) in
+                HandoverReplay::all(&handovers).zip(controls_to_replay(&sample, &excess).into_iter().cycle())
+            {
+                if self.exceeds(&excess, &replayed)
+                    && let Some(measured) = self.controls.run(trial.clone(), run.faults, Some(replay), run.stop)?
+                {
+                    replayed.merge_max(&measured.harm);
+                }
+            }
+        }
+        Ok(ControlComparison { ordinary: sample.worst.clone(), replayed, handovers })
+    }
+
+    fn violations(
+        &self,
+        run: RunUnderTest<'_>,
+        class: ViolationClass,
+        excesses: &[ExcessHarm],
+        compared: Option<&ControlComparison>,
+    ) -> Vec<Violation> {
+        let spec = self.controls.spec();
+        let had = |kind| compared.is_some_and(|compared| compared.handovers.iter().any(|other| other.kind == kind));
+        let violation = |excess: &ExcessHarm| {
+            let compared = compared.filter(|_| self.is_excusable(&excess.law) && excess.measure != Measure::Invariant);
+            let replayed = compared.filter(|compared| !compared.handovers.is_empty());
+            let example = ViolatingRun {
+                seed: run.outcome.seed,
+                faults: run.faults.iter().map(|(fault, _)| fault.keys(spec)).collect(),
+                at_ns: run.faults.first().map_or(0, |(_, at)| at.nanos()),
+                invariant: excess.law.clone(),
+                measure: excess.measure,
+                workload: excess.app.map(|app| spec.apps[app].name.clone()),
+                observed_ns: excess.observed.as_nanos(),
+                control_ns: compared.map(|compared| excess.control_value(&compared.ordinary).as_nanos()),
+                replayed_ns: replayed.map(|compared| excess.control_value(&compared.replayed).as_nanos()),
+                failover: had(HandoverKind::LeaderFailover),
+                reconnection: had(HandoverKind::ApiReconnection),
+                lost: run.outcome.requests.lost,
+            };
+            Violation::new(class, run.faults, example)
+        };
+        let lost_quorum = excesses.iter().find(|excess| excess.law == laws::ETCD_QUORUM);
+        match (class, lost_quorum) {
+            (ViolationClass::Flaw, Some(cause)) => vec![violation(cause)],
+            (ViolationClass::Flaw, None) => excesses.iter().map(violation).collect(),
+            (ViolationClass::Unavoidable | ViolationClass::Provider, _) => {
+                excesses.iter().map(violation).max_by_key(|it| it.example.severity_key()).into_iter().collect()
+            }
+        }
+    }
+}
+
+fn accepted_harm(plan: &Scenario) -> BTreeSet<(AppId, Severity)> {
+    plan.accepted_findings().filter(|(_, severity)| matches!(severity, Severity::Outage | Severity::Errors)).collect()
+}
+
+/// The control runs (same faults, no upgrade) that harmed the workload most, to repeat with the upgrade's unavoidable
+/// leader failovers and API reconnections.
+fn controls_to_replay<'s>(sample: &'s ControlSample, excess: &ExcessHarm) -> Vec<&'s ControlSpec> {
+    let at_risk = ExcessHarm { measure: Measure::TimeAtRisk, ..excess.clone() };
+    let is_harmless = at_risk.control_value(&sample.worst).is_zero();
+    let mut runs: Vec<_> =
+        sample.runs.iter().filter(|run| is_harmless || !at_risk.control_value(&run.harm).is_zero()).collect();
+    runs.cold_sort_by_key(|run| Reverse((excess.control_value(&run.harm), at_risk.control_value(&run.harm))));
+    runs.into_iter().take(MAX_REPLAYED_CONTROLS).map(|run| &run.trial).collect()
+}
+
+/// The invariants that the scenario's `[objective.faults.N]` table for this number of faults sets a limit for.
+fn explicit_limits(plan: &Scenario, faults: u32) -> BTreeSet<&'static str> {
+    const LIMITS: [(&str, &str); 6] = [
+        ("max_lost", laws::NO_LOSS),
+        ("max_exposed", laws::NO_EXPOSURE),
+        ("quorum_breaks", laws::ETCD_QUORUM),
+        ("max_api_gap", laws::API_PATH),
+        ("max_api_degraded", laws::API_PATH),
+        ("completion", laws::COMPLETION),
+    ];
+    let table = |value: Option<&Value>| match value.map(|value| &value.kind) {
+        Some(ValueKind::Table(table)) => Some(table.clone()),
+        Some(_) | None => None,
+    };
+    let tables = table(plan.table.get("objective")).and_then(|objective| table(objective.get("faults")));
+    let number = plan.objective_with_faults.iter().rev().map(|(number, _)| *number).find(|number| *number <= faults);
+    let own = tables.zip(number).and_then(|(tables, number)| table(tables.get(&number.to_string())));
+    let given = |(key, _): &&(&str, &'static str)| own.as_ref().is_some_and(|own| own.get(key).is_some());
+    LIMITS.iter().filter(given).map(|(_, law)| *law).collect()
+}

@@ -1,0 +1,304 @@
+//! Control runs: the faults of a run, injected into the same cluster without an upgrade.
+//!
+//! The *ordinary* control runs cover the version before and after the upgrade, several seeds and injection times, and
+//! every equivalent target, because the upgrade plan does not control pod placement. The worst of them is the limit for
+//! the run under test.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+
+use super::cost::Cost;
+use super::outage;
+use super::unavoidable::HandoverReplay;
+use crate::base::{Span, Time, Version};
+use crate::fault::{FaultSpec, Target, Trigger};
+use crate::prove::comparison::drawn::to_nanos;
+use crate::prove::explore::placement::Aimed;
+use crate::scenario::{Chosen, Scenario};
+use crate::sim::impact::Harm;
+use crate::sim::{InternalError, Simulation, Watch, settles_within};
+use crate::strategy::none::NONE;
+use crate::world::ids::AppId;
+use crate::world::spec::Spec;
+
+/// The fewest control runs (same faults, no upgrade) per Kubernetes version. Between this and the maximum, there is one
+/// run for each fault target.
+const MIN_CONTROL_RUNS: usize = 6;
+/// The most control runs (same faults, no upgrade) per Kubernetes version, not counting additional runs for specific
+/// workloads.
+const MAX_CONTROL_RUNS: usize = 48;
+/// How many of a workload's nodes get their own control run (same faults, no upgrade) if the standard set of such runs
+/// may have missed those nodes.
+const MAX_TARGETED_NODES: u32 = 4;
+/// Time from the start of a control run (same faults, no upgrade) to its first fault.
+const WARM_UP: Span = Span::mins(2);
+/// How much later each further control run (same faults, no upgrade) injects its faults. Not a multiple of any
+/// component's period.
+const INJECTION_STAGGER: Span = Span::millis(7_300);
+
+/// A fault and the time at which the run under test injected it.
+pub(crate) type InjectedFault<'f> = (&'f FaultSpec, Time);
+
+/// The parameters of one control run (same faults, no upgrade).
+#[derive(Clone, Debug)]
+pub(crate) struct ControlSpec {
+    /// Index into [`ControlRuns::clusters`].
+    cluster: usize,
+    seed: u64,
+    /// The injection time, in steps of [`INJECTION_STAGGER`].
+    stagger: u64,
+    /// The target of each fault.
+    targets: Vec<Target>,
+}
+
+/// The result of one control run (same faults, no upgrade).
+#[derive(Clone, Debug)]
+pub(crate) struct ControlResult {
+    pub(crate) trial: ControlSpec,
+    pub(crate) harm: WorstHarm,
+}
+
+/// The worst harm among some control runs (same faults, no upgrade).
+#[derive(Clone, Debug, Default)]
+pub(crate) struct WorstHarm {
+    /// The harm to the cluster as a whole.
+    pub(crate) cost: Cost,
+    workloads: BTreeMap<AppId, Harm>,
+}
+
+impl WorstHarm {
+    pub(crate) fn of_workload(&self, app: AppId) -> Harm {
+        self.workloads.get(&app).copied().unwrap_or_default()
+    }
+
+    pub(crate) fn merge_max(&mut self, other: &WorstHarm) {
+        self.cost.exposed = self.cost.exposed.max(other.cost.exposed);
+        self.cost.lasts |= other.cost.lasts;
+        self.cost.laws.extend(other.cost.laws.iter().cloned());
+        for (app, harm) in &other.workloads {
+            self.workloads.entry(*app).or_default().merge_max(*harm);
+        }
+    }
+}
+
+/// A set of control runs (same faults, no upgrade).
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ControlSample {
+    pub(crate) runs: Vec<Arc<ControlResult>>,
+    pub(crate) worst: WorstHarm,
+}
+
+impl ControlSample {
+    pub(crate) fn add(&mut self, run: Arc<ControlResult>) {
+        self.worst.merge_max(&run.harm);
+        self.runs.push(run);
+    }
+}
+
+/// Simulates and caches the control runs (same faults, no upgrade) of one scenario.
+pub(crate) struct ControlRuns {
+    /// The cluster before the upgrade and, if the version changes, after it.
+    clusters: Vec<IdleCluster>,
+    /// The standard control runs (same faults, no upgrade) of single faults, by fault kind and class of target.
+    samples: Mutex<BTreeMap<String, Arc<ControlSample>>>,
+    /// Additional control runs (same faults, no upgrade) of single faults, by fault kind and run parameters.
+    additional: Mutex<BTreeMap<String, Option<Arc<ControlResult>>>>,
+}
+
+/// The cluster at one version, with no upgrade.
+struct IdleCluster {
+    plan: Scenario,
+    /// The initial state for each seed from 1. Placing all pods costs more than simulating the run itself.
+    starts: [OnceLock<Result<Simulation, InternalError>>; MIN_CONTROL_RUNS],
+}
+
+impl ControlRuns {
+    pub(crate) fn new(plan: &Scenario) -> ControlRuns {
+        let plane = &plan.spec.control_plane;
+        let mut versions = vec![plane.from, plane.to];
+        versions.dedup();
+        let clusters = versions.into_iter().map(|version| IdleCluster::new(plan, version)).collect();
+        ControlRuns { clusters, samples: Mutex::default(), additional: Mutex::default() }
+    }
+
+    pub(crate) fn spec(&self) -> &Spec {
+        &self.clusters[0].plan.spec
+    }
+
+    /// The standard set of control runs (same faults, no upgrade) for these faults. The intervals between the faults
+    /// are preserved.
+    pub(crate) fn standard_sample(
+        &self,
+        faults: &[InjectedFault<'_>],
+        stop: &AtomicBool,
+    ) -> Result<Arc<ControlSample>, InternalError> {
+        let alike: Vec<Vec<Target>> =
+            faults.iter().map(|(fault, _)| Aimed::equivalent_targets(fault.kind, fault.target, self.spec())).collect();
+        let key = match faults {
+            [(fault, _)] => Some(format!("{} {:?}", fault.kind.entry.name, alike[0][0])),
+            _ => None,
+        };
+        cached(&self.samples, key, || {
+            let targets = alike.iter().map(Vec::len).max().unwrap_or(1);
+            let mut sample = ControlSample::default();
+            for (cluster, index) in (0..self.clusters.len()).flat_map(|cluster| {
+                (0..targets.clamp(MIN_CONTROL_RUNS, MAX_CONTROL_RUNS)).map(move |index| (cluster, index))
+            }) {
+                // Each fault steps through its targets with a different stride, to vary the combinations.
+                let target = |(fault, all): (usize, &Vec<Target>)| all[(index * (fault + 1) + fault) % all.len()];
+                // The seed decides pod placement, so it changes only after every target has been hit.
+                let seed = (index / targets) as u64 + 1;
+                let targets = alike.iter().enumerate().map(target).collect();
+                let trial = ControlSpec { cluster, seed, stagger: index as u64, targets };
+                self.run(trial, faults, None, stop)?.into_iter().for_each(|run| sample.add(Arc::new(run)));
+            }
+            Ok(Arc::new(sample))
+        })
+    }
+
+    /// The control run (same faults, no upgrade) that has the same seed, and therefore initial pod placement, and the
+    /// same fault targets as the run under test.
+    pub(crate) fn with_same_seed(faults: &[InjectedFault<'_>], seed: u64) -> ControlSpec {
+        ControlSpec { cluster: 0, seed, stagger: 0, targets: faults.iter().map(|(fault, _)| fault.target).collect() }
+    }
+
+    /// Runs without an upgrade that aim the node faults at the nodes of one workload. Empty if the standard runs
+    /// already cover those nodes.
+    pub(crate) fn on_nodes_of(&self, app: AppId, faults: &[InjectedFault<'_>]) -> Vec<ControlSpec> {
+        let is_node = |target: Target| matches!(target, Target::Machine { .. });
+        let nodes: u32 = self.spec().pools.iter().map(|pool| pool.count).sum();
+        if !faults.iter().any(|(fault, _)| is_node(fault.target))
+            || faults.len() == 1 && nodes as usize <= MAX_CONTROL_RUNS
+        {
+            return Vec::new();
+        }
+        let replicas = self.spec().apps[app].replicas;
+        let trial = |first: u32| {
+            let target = |(ordinal, (fault, _)): (u32, &InjectedFault<'_>)| match is_node(fault.target) {
+                true => Target::HostOf { app, ordinal: ordinal % replicas },
+                false => fault.target,
+            };
+            let targets = (first..).zip(faults).map(target).collect();
+            ControlSpec { cluster: self.clusters.len() - 1, seed: 1, stagger: u64::from(first), targets }
+        };
+        (0..replicas.min(MAX_TARGETED_NODES)).map(trial).collect()
+    }
+
+    /// Simulates a control run (same faults, no upgrade) beyond the standard set. `None` if the cluster cannot become
+    /// healthy.
+    pub(crate) fn run_additional(
+        &self,
+        trial: ControlSpec,
+        faults: &[InjectedFault<'_>],
+        stop: &AtomicBool,
+    ) -> Result<Option<Arc<ControlResult>>, InternalError> {
+        let key = match faults {
+            [(fault, _)] if trial.seed == 1 => Some(format!("{} {trial:?}", fault.kind.entry.name)),
+            _ => None,
+        };
+        cached(&self.additional, key, || Ok(self.run(trial, faults, None, stop)?.map(Arc::new)))
+    }
+
+    /// Simulates one control run (same faults, no upgrade), with the leader failovers and API reconnections of
+    /// `replay`. `None` if the cluster cannot become healthy.
+    pub(crate) fn run(
+        &self,
+        trial: ControlSpec,
+        faults: &[InjectedFault<'_>],
+        replay: Option<HandoverReplay<'_>>,
+        stop: &AtomicBool,
+    ) -> Result<Option<ControlResult>, InternalError> {
+        let first = faults.iter().map(|(_, at)| *at).min().unwrap_or_default();
+        let begin = Time::ZERO + WARM_UP + INJECTION_STAGGER * trial.stagger;
+        let moved = |at: Time| Time::from_nanos((begin.nanos() + at.nanos()).saturating_sub(first.nanos()));
+        let over = faults.iter().map(|(fault, at)| moved(*at) + fault.lasting.unwrap_or_default()).max();
+        let cluster = &self.clusters[trial.cluster];
+        let plan = cluster.with_recovery_time(over.unwrap_or(begin));
+        let mut run = match cluster.start(&plan, trial.seed) {
+            Err(InternalError::NeverHealthy(_)) => return Ok(None),
+            run => run?,
+        };
+        for ((fault, at), target) in faults.iter().zip(&trial.targets) {
+            let (at, target) = (moved(*at), *target);
+            run.add_fault(FaultSpec { target, trigger: Trigger::At(at), ..(*fault).clone() }, Some(at));
+        }
+        let failing =
+            trial.targets.iter().find_map(|it| if let Target::Master(master) = it { Some(*master) } else { None });
+        for (at, change) in replay.map(|replay| replay.scripted_changes(&plan.spec, failing)).unwrap_or_default() {
+            run.schedule_change(moved(at), change);
+        }
+        if run.reach(&plan, |_| stop.load(Ordering::Relaxed))? == Some(true) {
+            return Err(InternalError::Stopped { at: run.now() });
+        }
+        // A leader failover or API reconnection is temporary, so replaying one never excuses permanent harm.
+        let lasts = run.is_exposed() && replay.is_none();
+        let outcome = run.without_details().complete(&plan, Watch::default())?.outcome;
+        let laws: BTreeSet<String> = outcome.reasons.into_iter().map(|reason| reason.law).collect();
+        let cost = Cost { exposed: to_nanos(outcome.requests.exposed_s), lasts, laws };
+        Ok(Some(ControlResult { trial, harm: WorstHarm { cost, workloads: outcome.impact.workloads } }))
+    }
+}
+
+impl IdleCluster {
+    fn new(plan: &Scenario, version: Version) -> IdleCluster {
+        let mut plan = plan.clone();
+        let spec = Arc::make_mut(&mut plan.spec);
+        (spec.control_plane.from, spec.control_plane.to) = (version, version);
+        plan.strategy = Chosen::plain(&NONE);
+        plan.rollouts.clear();
+        plan.faults.clear();
+        // Drop the TOML table: every run would clone it, and this scenario is never written to a file.
+        plan.table.entries.clear();
+        IdleCluster { plan, starts: Default::default() }
+    }
+
+    /// The scenario with a time limit that lets the cluster recover from faults that are over at `over`.
+    fn with_recovery_time(&self, over: Time) -> Scenario {
+        let mut plan = self.plan.clone();
+        let spec = Arc::make_mut(&mut plan.spec);
+        spec.horizon =
+            over.since(Time::ZERO) + settles_within(spec) + outage::dead_connection_timeout(spec) + spec.tail;
+        plan
+    }
+
+    fn start(&self, plan: &Scenario, seed: u64) -> Result<Simulation, InternalError> {
+        let new = || Simulation::new(plan, seed, false);
+        match usize::try_from(seed.wrapping_sub(1)).ok().and_then(|index| self.starts.get(index)) {
+            Some(start) => Ok(start.get_or_init(new).as_ref().map_err(Clone::clone)?.with_time_limit_of(plan)),
+            None => new(),
+        }
+    }
+}
+
+/// Looks `key` up, or computes the value. The lock is not held meanwhile, so two threads may compute the same value.
+fn cached<T: Clone>(
+    cache: &Mutex<BTreeMap<String, T>>,
+    key: Option<String>,
+    compute: impl FnOnce() -> Result<T, InternalError>,
+) -> Result<T, InternalError> {
+    let Some(key) = key else { return compute() };
+    let lock = || cache.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(known) = lock().get(&key) {
+        return Ok(known.clone());
+    }
+    let value = compute()?;
+    lock().insert(key, value.clone());
+    Ok(value)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::scenario::{self, shipped};
+
+    #[test]
+    fn interrupted_control_runs_end_at_once_and_are_not_cached() {
+        let crash = ["fault=[{ kind = 'pod-crash', target = 'web-0', at = '10s' }]".to_owned()];
+        let plan = scenario::parse("book.toml", shipped::find("book-ch18").unwrap().text, &crash, None).unwrap();
+        let controls = ControlRuns::new(&plan);
+        let sample = |stop| controls.standard_sample(&[(&plan.faults[0], Time::ZERO)], &AtomicBool::new(stop));
+        assert!(matches!(sample(true), Err(InternalError::Stopped { at }) if at == Time::ZERO));
+        assert!(sample(false).unwrap().worst.cost.exposed > 0);
+    }
+}

@@ -1,0 +1,225 @@
+//! Finds the cause of each flaw (avoidable harm from a fault) from the findings of its worst run, and tests the remedy
+//! for that cause.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::AtomicBool;
+
+use super::objective::held_to;
+use super::risk::{Fix, Measure, Risk};
+use crate::fault::FaultEntry;
+use crate::observe::harm::Downtime;
+use crate::observe::laws;
+use crate::prove::ask::Ask;
+use crate::prove::explore::search::{self, AnalysisDepth};
+use crate::prove::findings::{Problem, ProblemSubject, diagnose};
+use crate::prove::minimize::counterexample::with_faults;
+use crate::prove::remedies::{self, Cause, Change, ScenarioIndex};
+use crate::prove::report::Proof;
+use crate::prove::stored::batch::{Failed, NoJournal, Work, catch_failure};
+use crate::prove::{Manner, progress};
+use crate::scenario::{self, Scenario};
+use crate::sim::{self, Watch};
+
+/// The most runs that are replayed to diagnose flaws (avoidable harm from faults).
+const MAX_DIAGNOSIS_REPLAYS: usize = 32;
+/// The most flaws (avoidable harm from faults) for which a proof tests fixes. `advise --faults 1` covers all flaws.
+const MAX_FLAWS_TO_FIX: usize = 4;
+/// The most candidate fixes that a proof tests in all. Each test takes about as long as injecting one fault kind.
+const CANDIDATES_MAX: usize = 6;
+/// The most remedies that are combined into the fix of one flaw (avoidable harm from a fault).
+const MAX_REMEDIES_PER_FIX: usize = 3;
+/// The number of random seeds that a quick proof samples in addition to its enumerated injection points.
+const QUICK_SEEDS: u64 = 8;
+
+/// Diagnoses the flaws (avoidable harm from faults). The result has one entry per flaw, which is `None` if the flaw's
+/// run was not replayed.
+pub(crate) fn diagnose_all(
+    plan: &Scenario,
+    ask: &Ask,
+    flaws: &[Risk],
+    stop: Option<&AtomicBool>,
+) -> Result<Vec<Option<Problem>>, sim::InternalError> {
+    let survey = ScenarioIndex::new(plan);
+    let mut replayed = BTreeMap::new();
+    let mut all = Vec::new();
+    for flaw in flaws {
+        let run = (flaw.example.seed, &flaw.example.faults);
+        if replayed.len() < MAX_DIAGNOSIS_REPLAYS && !replayed.contains_key(&run) {
+            let table = with_faults(&held_to(plan, ask, flaw.faults, &[]), run.1);
+            let problems = match scenario::from_table(&plan.name, table, &plan.own) {
+                Ok(faulty) => diagnose(&survey, &sim::run(&faulty, run.0, Watch { stop, ..Watch::default() })?.outcome),
+                Err(_) => Vec::new(),
+            };
+            replayed.insert(run, problems);
+        }
+        all.push(replayed.get(&run).and_then(|problems| problem_of(flaw, problems, &survey)));
+    }
+    Ok(all)
+}
+
+/// The problem behind a flaw (avoidable harm from a fault), with the cause that lies in the plan rather than in the
+/// fault.
+fn problem_of(flaw: &Risk, problems: &[Problem], survey: &ScenarioIndex<'_>) -> Option<Problem> {
+    let example = &flaw.example;
+    let is_named = |problem: &&Problem| match (&problem.subject, &example.workload) {
+        (ProblemSubject::Workload(app), Some(name)) => survey.app(*app).name == *name,
+        (ProblemSubject::Cluster(law), None) => *law == example.invariant,
+        (ProblemSubject::Workload(_), None) | (ProblemSubject::Cluster(_), Some(_)) => false,
+    };
+    // The findings blame the workload that dropped the requests, which may be a proxy in front of the harmed workload.
+    let worst = || problems.iter().filter(|it| it.subject.workload().is_some()).max_by_key(|it| it.evidence.at_risk);
+    let mut problem = problems.iter().find(is_named).or_else(worst)?.clone();
+    let has = |causes: &[Cause]| problem.causes.iter().any(|cause| causes.contains(cause));
+    // A fault on a node that runs none of the workload's pods can make those pods unready only through their kubelets.
+    let is_stranded = flaw.control_plane
+        && problem.evidence.downtime.as_ref().is_some_and(Downtime::had_running_pod)
+        && problem.subject.workload().is_some_and(|app| !survey.plan.layout.group_allows(&survey.plan.spec, app, None));
+    let main = match example.measure {
+        Measure::Invariant if example.invariant == laws::ETCD_QUORUM => Some(Cause::NoSpareMember),
+        Measure::Invariant => None,
+        _ if is_stranded => Some(Cause::StrandedKubelets),
+        _ if has(&[Cause::SingleReplica, Cause::PdbBypassed]) => None,
+        _ if flaw.control_plane && has(&[Cause::NoPreStop, Cause::ShortPreStop]) => Some(Cause::SlowEndpointUpdate),
+        Measure::TotalOutage => Some(Cause::NoSpareReplica),
+        Measure::TimeAtRisk if has(&[Cause::ShortPreStop]) => Some(Cause::SlowEndpointUpdate),
+        Measure::TimeAtRisk => None,
+    };
+    // Drop causes that are only the injected fault itself (a failed pod and its restart), which also occur without an
+    // upgrade.
+    problem.causes.retain(|cause| !matches!(cause, Cause::NotEvicted | Cause::EarlyReadiness));
+    if main.is_some() || problem.causes.is_empty() {
+        problem.causes = vec![main.unwrap_or(Cause::SlowRecovery)];
+    }
+    Some(problem)
+}
+
+/// Adds the cause to each flaw (avoidable harm from a fault) of a proof and, if `work` is given, a tested fix to the
+/// worst flaws.
+pub(crate) fn add_causes_and_fixes(
+    plan: &Scenario,
+    ask: &Ask,
+    flaws: &mut [Risk],
+    problems: &[Option<Problem>],
+    work: Option<&Work<'_>>,
+) -> Result<(), Failed> {
+    let mut tester = work.map(|work| FixTester { plan, ask, work, results: BTreeMap::new(), quorum_fix: None });
+    for (index, (flaw, problem)) in flaws.iter_mut().zip(problems).enumerate() {
+        let Some((problem, cause)) = problem.as_ref().and_then(|it| Some((it, it.causes.first()?.description())))
+        else {
+            continue;
+        };
+        (flaw.cause, flaw.explanation) = (Some(cause.name), cause.explanation.to_owned());
+        let fix = match tester.as_mut().filter(|_| index < MAX_FLAWS_TO_FIX && flaw.faults == 1) {
+            Some(tester) => tester.find_fix(flaw, problem)?,
+            None => None,
+        };
+        let remedy = || ScenarioIndex::new(plan).remedy(problem.subject.workload(), &problem.causes).summary();
+        flaw.fix = fix.or_else(|| Some(Fix { description: remedy(), set: Vec::new(), tested: false }));
+    }
+    Ok(())
+}
+
+/// Tests remedies for a flaw (avoidable harm from a fault) at all injection points of the fault kind in the flaw's
+/// worst run.
+struct FixTester<'a, 'w> {
+    plan: &'a Scenario,
+    ask: &'a Ask,
+    work: &'a Work<'w>,
+    /// The flaws (avoidable harm from faults) that remain, by `--set` arguments, fault kind and
+    /// [`Risk::needs_sampling`]. `None` if the scenario fails without faults.
+    results: BTreeMap<(Vec<String>, &'static str, bool), Option<Vec<Risk>>>,
+    /// The tested changes that keep etcd's quorum, and the scenario with them.
+    quorum_fix: Option<(Vec<Change>, Scenario)>,
+}
+
+impl FixTester<'_, '_> {
+    fn find_fix(&mut self, flaw: &Risk, problem: &Problem) -> Result<Option<Fix>, Failed> {
+        let Some(kind) = worst_fault_kind(flaw, self.ask) else { return Ok(None) };
+        let document = scenario::document(self.plan);
+        // No change to a workload outlasts a loss of quorum, so its fix builds on the control plane's.
+        let base = self.quorum_fix.clone().filter(|_| flaw.control_plane);
+        let (mut changes, mut changed) = base.unwrap_or_else(|| (Vec::new(), self.plan.clone()));
+        for _ in 0..MAX_REMEDIES_PER_FIX {
+            let remedy = ScenarioIndex::new(&changed).remedy(problem.subject.workload(), &problem.causes);
+            let Some(step) = std::iter::once(remedy.standard).chain(remedy.alternatives).find(|it| !it.is_empty())
+            else {
+                break;
+            };
+            changes.retain(|old| step.iter().all(|new| new.path() != old.path()));
+            changes.extend(step);
+            let set: Vec<String> = changes.iter().map(|change| format!("{}={}", change.path(), change.value)).collect();
+            let Ok(plan) = scenario::parse_with(&self.plan.name, &document, (&set, None), &self.plan.own) else {
+                break;
+            };
+            changed = plan;
+            let key = (set.clone(), kind.entry.name, flaw.needs_sampling);
+            if !self.results.contains_key(&key) {
+                if self.results.len() == CANDIDATES_MAX {
+                    break;
+                }
+                (self.work.progress)(progress::FIXES_STAGE, self.results.len() as u64, 0);
+                let ask = match flaw.needs_sampling {
+                    true => {
+                        Ask { faults: 1, kinds: vec![kind], statics: false, faults_per_hour: None, ..self.ask.clone() }
+                    }
+                    false => Ask { laws: self.ask.laws.clone(), ..quick_proof_options(vec![kind]) },
+                };
+                let found = match find_flaws(&changed, &ask, self.work) {
+                    Err(Failed::Broken { never_healthy: true, .. }) => None,
+                    proof => Some(proof?).filter(is_fully_enumerated).map(|proof| proof.risks.flaws),
+                };
+                self.results.insert(key.clone(), found);
+            }
+            let Some(Some(remaining)) = self.results.get(&key) else { break };
+            // A total outage that turns into a longer time at risk is still the same problem.
+            let is_same = |other: &Risk| {
+                (&other.example.invariant, &other.example.workload, other.control_plane)
+                    == (&flaw.example.invariant, &flaw.example.workload, flaw.control_plane)
+            };
+            if !remaining.iter().any(is_same) {
+                let description = remedies::summarize_changes(&changes);
+                if flaw.example.invariant == laws::ETCD_QUORUM {
+                    self.quorum_fix = Some((changes, changed));
+                }
+                return Ok(Some(Fix { description, set, tested: true }));
+            }
+        }
+        Ok(None)
+    }
+}
+
+/// The fault kind in the worst run of a flaw (avoidable harm from a fault).
+pub(crate) fn worst_fault_kind(flaw: &Risk, ask: &Ask) -> Option<&'static FaultEntry> {
+    let (_, name) = flaw.example.faults.first()?.iter().find(|(key, _)| key == "kind")?;
+    ask.kinds.iter().copied().find(|kind| kind.entry.name == name.trim_matches('"'))
+}
+
+/// The options of a proof that enumerates these kinds and samples only a few seeds.
+pub(crate) fn quick_proof_options(kinds: Vec<&'static FaultEntry>) -> Ask {
+    Ask { kinds, seeds: QUICK_SEEDS, statics: false, ..Ask::default() }
+}
+
+/// Whether a proof has injected a fault at all its injection points.
+fn is_fully_enumerated(proof: &Proof) -> bool {
+    proof.stages.get(1).is_some_and(|stage| stage.complete)
+}
+
+/// Runs a proof inside a larger search, without progress reports, journal or counterexample, and without measuring when
+/// the upgrade is vulnerable.
+pub(crate) fn find_flaws(plan: &Scenario, ask: &Ask, outer: &Work<'_>) -> Result<Proof, Failed> {
+    let Work { jobs, stop, over, .. } = *outer;
+    let mut work = Work { jobs, progress: &|_, _, _| {}, stop, over, journal: &mut NoJournal };
+    search::search(plan, ask, Manner::default(), AnalysisDepth::Flaws, &mut work)
+}
+
+/// The problems behind the flaws (avoidable harm from faults) of a proof.
+pub(crate) fn diagnose_flaws(
+    plan: &Scenario,
+    ask: &Ask,
+    proof: &Proof,
+    stop: &AtomicBool,
+) -> Result<Vec<Problem>, Failed> {
+    let all =
+        catch_failure(search::ENUMERATED_SEED, Vec::new, || diagnose_all(plan, ask, &proof.risks.flaws, Some(stop)))?;
+    Ok(all.into_iter().flatten().collect())
+}

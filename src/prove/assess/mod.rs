@@ -1,0 +1,13 @@
+//! Evaluates the runs of a proof: objectives, control runs, flaws and residual risks.
+
+pub(super) mod classify;
+mod control;
+pub mod cost;
+pub(super) mod flaws;
+pub mod levels;
+pub mod objective;
+pub mod outage;
+pub mod risk;
+mod unavoidable;
+pub(super) mod violations;
+pub mod weighing;

@@ -1,0 +1,73 @@
+//! The objective that an upgrade plan is checked against, for each number of faults.
+
+use super::outage::Term;
+use crate::observe::laws::{self, Completion, Objective};
+use crate::prove::ask::Ask;
+use crate::scenario::{Scenario, of_any_plan};
+
+/// The objective for this number of faults: the scenario's objective for that number or the next lower number, or else
+/// a default.
+///
+/// By default, an upgrade with faults may lose requests and may stop, provided that it stops safely. Its time at risk
+/// and its other violations are compared with the same faults without an upgrade. The last parameter is unused.
+pub fn with_faults(scenario: &Scenario, ask: &Ask, faults: u32, _: &[Term]) -> Objective {
+    let own = scenario.objective_with_faults.iter().rev().find(|(number, _)| *number <= faults);
+    let mut objective = match own {
+        _ if faults == 0 => scenario.objective.clone(),
+        Some((_, own)) => own.clone(),
+        None => of_any_plan(&scenario.objective),
+    };
+    if let Some(laws) = &ask.laws {
+        objective.laws = laws.clone();
+    }
+    objective
+}
+
+/// A copy of the scenario with the objective for this number of faults.
+pub fn held_to(scenario: &Scenario, ask: &Ask, faults: u32, terms: &[Term]) -> Scenario {
+    let mut held = scenario.clone();
+    held.objective = with_faults(scenario, ask, faults, terms);
+    held.max_duration = scenario.max_duration.filter(|_| faults == 0);
+    held
+}
+
+/// Describes each condition of a scenario's objective.
+pub(in crate::prove) fn describe_objective(plan: &Scenario, by_control_runs: bool) -> Vec<String> {
+    let objective = &plan.objective;
+    let mut says = Vec::new();
+    let asks = |law: &str| objective.laws.contains(&law);
+    if let Some(most) = objective.max_lost.filter(|_| asks(laws::NO_LOSS)) {
+        says.push(format!("at most {most} requests lost"));
+    }
+    if by_control_runs && objective.max_exposed.is_some() && asks(laws::NO_EXPOSURE) {
+        says.push(
+            "no workload is at risk of dropping requests, or has a total outage, for longer than in a control run"
+                .to_owned(),
+        );
+    } else if let Some(most) = objective.max_exposed.filter(|_| asks(laws::NO_EXPOSURE)) {
+        // Round up to a millisecond for readability.
+        let most = crate::base::Span::millis(most.as_nanos().div_ceil(1_000_000));
+        says.push(format!("at risk of dropping requests for at most {most}"));
+    }
+    if let Some(most) = objective.quorum_breaks.filter(|_| asks(laws::ETCD_QUORUM)) {
+        says.push(format!("etcd loses quorum at most {most} times"));
+    }
+    if let Some(most) = objective.max_api_gap.filter(|_| asks(laws::API_PATH)) {
+        says.push(format!("the Kubernetes API is unreachable for at most {most} at a time"));
+    }
+    if let Some(most) = objective.max_api_degraded.filter(|_| asks(laws::API_PATH)) {
+        says.push(format!("Kubernetes API requests may fail for at most {most} in total"));
+    }
+    if asks(laws::COMPLETION) {
+        says.push(match objective.completion {
+            Completion::MustComplete => "the upgrade completes".to_owned(),
+            Completion::MayStopSafely => "the upgrade completes or stops safely".to_owned(),
+        });
+        says.extend(plan.max_duration.map(|most| format!("the upgrade takes at most {most}")));
+    }
+    let told = [laws::NO_LOSS, laws::NO_EXPOSURE, laws::ETCD_QUORUM, laws::API_PATH, laws::COMPLETION];
+    let others = objective.laws.iter().filter(|law| !told.contains(law));
+    says.extend(others.map(|law| format!("invariant {law} holds")));
+    says.extend(plan.own.laws().iter().map(|law| format!("invariant {} holds", law.name())));
+    says
+}

@@ -1,0 +1,440 @@
+//! The flaws and residual risks (avoidable and unavoidable harm from faults) of a proof, grouped by mechanism, each
+//! with its chance and the time for which the upgrade is vulnerable to it.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+pub use super::violations::Measure;
+use super::violations::{RiskPlotPoint, ViolatingRun, ViolationClass, ViolationGroup, ViolationKey, Violations};
+use crate::base::{ColdSort, CollectMap, Span, Time};
+use crate::observe::laws;
+use crate::prove::explore::windows::{Stratum, StratumSample, VulnerableWindows};
+use crate::prove::probability;
+use crate::prove::stored::tally::FaultKeys;
+use crate::scenario::Scenario;
+use crate::statistics::binomial::clopper_pearson;
+
+/// The default mean time between failures of one kind on one node, process or pod: 90 days. An estimate.
+pub const DEFAULT_MTBF: Span = Span::mins(90 * 24 * 60);
+
+/// One mechanism by which faults do more harm during the upgrade than without it.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct Risk {
+    /// Identifies the mechanism across proofs, such as `total-outage/web` or `unavoidable/node-power-off`.
+    pub id: String,
+    /// The number of injected faults needed to trigger the risk.
+    pub faults: u32,
+    /// The mechanism in a few words.
+    pub title: String,
+    /// For a flaw (avoidable harm from a fault), the name of its cause, as in the findings of a run. `None` if it was
+    /// not diagnosed.
+    pub cause: Option<&'static str>,
+    /// Why the upgrade adds harm.
+    pub explanation: String,
+    /// Where the harmed workload is defined, as `FILE:LINE`. `None` for harm to the whole cluster.
+    pub location: Option<String>,
+    /// The time in which a fault triggers this risk, in seconds and summed over its targets: the maximum over all fault
+    /// kinds. `None` if it was not measured.
+    pub window_s: Option<f64>,
+    /// The chance per upgrade that a fault triggers this risk, at the assumed failure rate, over all fault kinds.
+    #[serde(flatten)]
+    pub chance: Option<Chance>,
+    /// The fault kinds that trigger the risk, starting with the kind to which the upgrade is vulnerable for longest.
+    pub by_fault: Vec<Trigger>,
+    /// The run in which the upgrade added the most harm to that of the faults alone.
+    pub worst: WorstRun,
+    /// A scenario change that removes the risk, if the risk is avoidable (a flaw).
+    pub fix: Option<Fix>,
+    #[serde(skip)]
+    pub(crate) example: ViolatingRun,
+    #[serde(skip)]
+    pub(crate) control_plane: bool,
+    /// Whether the fault kind of the worst run triggers this risk only on random seeds, and at no enumerated injection
+    /// point. A fix must then be tested on random seeds too.
+    #[serde(skip)]
+    pub(crate) needs_sampling: bool,
+}
+
+/// A change to the scenario that addresses the cause of a flaw (avoidable harm from a fault).
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct Fix {
+    /// The change in words.
+    pub description: String,
+    /// The change as `--set` arguments. Empty if it was not tested.
+    pub set: Vec<String>,
+    /// Whether the change was shown to remove the avoidable harm, in a proof with the fault kind of the worst run.
+    pub tested: bool,
+}
+
+/// An estimated probability per upgrade.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct Chance {
+    /// The point estimate of the probability.
+    #[serde(serialize_with = "probability::one")]
+    pub chance: f64,
+    /// The confidence interval of the estimate.
+    #[serde(serialize_with = "probability::interval")]
+    pub chance_interval: [f64; 2],
+}
+
+/// A fault kind that does more harm during the upgrade than without it.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct Trigger {
+    /// The fault kind. Several kinds in one run are joined by ` + `.
+    pub kind: String,
+    /// Whether a fault targets the control plane.
+    pub control_plane: bool,
+    /// The number of runs in the proof in which this fault kind triggered the risk.
+    pub runs: u64,
+    /// The time in which this fault kind triggers the risk, summed over its targets. `None` if it was not measured.
+    #[serde(flatten)]
+    pub window: Option<Window>,
+}
+
+/// The time in which a single fault causes a violation, summed over the nodes or pods that it can hit.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct Window {
+    /// The estimated time in which a fault causes the violation, in seconds.
+    pub window_s: f64,
+    /// The confidence interval of the estimate, in seconds.
+    pub window_interval_s: [f64; 2],
+    /// The number of nodes or pods that the fault can hit.
+    pub targets: u64,
+    /// The number of sampled runs.
+    pub sampled: u64,
+    /// The number of sampled runs with the violation. If 0, `window_s` is only a lower limit.
+    pub hits: u64,
+}
+
+/// The run in which the upgrade added the most harm to that of the faults alone.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct WorstRun {
+    /// The seed of the run.
+    pub seed: u64,
+    /// The injected faults, each as the keys of a `[[fault]]` table.
+    pub faults: Vec<String>,
+    /// The violated invariant.
+    pub invariant: String,
+    /// The figure on which the run is worse than the same faults without an upgrade.
+    pub measure: Measure,
+    /// The harmed workload, if the harm is specific to one.
+    pub workload: Option<String>,
+    /// The value of `measure`, in seconds. For `etcd-quorum`, the time without quorum.
+    pub harm_s: f64,
+    /// The value of `measure` with the same faults and no upgrade, in seconds.
+    pub control_s: Option<f64>,
+    /// The value of `measure` with the same faults and only the upgrade's unavoidable leader failovers and API
+    /// reconnections. `None` if no such event overlapped the harm.
+    pub unavoidable_s: Option<f64>,
+    /// The number of lost requests.
+    pub lost: u64,
+    /// The harm in a sentence.
+    pub message: String,
+}
+
+/// The flaws and residual risks (avoidable and unavoidable harm from faults) of a proof.
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct Risks {
+    /// Harm that the plan could avoid. Any flaw refutes the plan.
+    pub flaws: Vec<Risk>,
+    /// Harm that no plan avoids. It refutes the plan only with `--strict`.
+    pub residual_risks: Vec<Risk>,
+    /// The component failure rate from which the chances of harm are computed.
+    pub failure_rate: FailureRate,
+    /// The chance per upgrade that a single fault causes avoidable harm (a flaw). `None` if it was not measured.
+    pub flaw_total: Option<Chance>,
+    /// The chance per upgrade that a single fault causes unavoidable harm (a residual risk). `None` if it was not
+    /// measured.
+    pub residual_total: Option<Chance>,
+    #[serde(skip)]
+    flaw_windows: Vec<Trigger>,
+    #[serde(skip)]
+    residual_windows: Vec<Trigger>,
+    #[serde(skip)]
+    pub(crate) map: RiskPlotData,
+}
+
+/// How often faults occur.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum FailureRate {
+    /// The mean time between failures of each kind on each node, process or pod, in seconds.
+    MtbfS(f64),
+    /// Faults per hour in the whole cluster, with all kinds equally likely.
+    FaultsPerHour(f64),
+}
+
+impl Default for FailureRate {
+    fn default() -> FailureRate {
+        FailureRate::MtbfS(DEFAULT_MTBF.as_secs_f64())
+    }
+}
+
+/// The data for the plot of fault kind against upgrade time.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct RiskPlotData {
+    /// The injected kinds, each with its number of targets.
+    pub(crate) kinds: Vec<(&'static str, u64)>,
+    pub(crate) marks: Vec<RiskPlotPoint>,
+    /// The periods of the fault-free upgrade to highlight, such as drains and leader failovers, by label.
+    pub(crate) activities: Vec<(&'static str, Vec<(Time, Time)>)>,
+    pub(crate) end: Time,
+}
+
+/// A flaw or residual risk (avoidable or unavoidable harm from faults) as certificates and baselines store it. The
+/// record does not depend on the failure rate.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct StoredRisk {
+    /// The id of the failure mechanism. See [`Risk::id`].
+    pub id: String,
+    /// The time in which a fault triggers this risk, in seconds. See [`Risk::window_s`].
+    pub window_s: Option<f64>,
+    /// The harm in the worst run, in seconds. See [`WorstRun::harm_s`].
+    pub harm_s: f64,
+}
+
+impl StoredRisk {
+    pub(in crate::prove) fn from_risks(risks: &[Risk]) -> Vec<StoredRisk> {
+        // Whole milliseconds survive a JSON file unchanged.
+        let rounded = |seconds: f64| (seconds * 1e3).round() / 1e3;
+        let stored = |risk: &Risk| StoredRisk {
+            id: risk.id.clone(),
+            window_s: risk.window_s.map(rounded),
+            harm_s: rounded(risk.worst.harm_s),
+        };
+        risks.iter().map(stored).collect()
+    }
+}
+
+impl Risks {
+    /// Builds the lists of avoidable and unavoidable harm from the violations in `found`. `enumerated` is the part of
+    /// `found` that the enumerated injection points show.
+    pub(in crate::prove) fn new(
+        found: &Violations,
+        enumerated: &Violations,
+        windows: Option<&VulnerableWindows>,
+        map: RiskPlotData,
+        confidence: f64,
+    ) -> Risks {
+        let mut risks = Risks { map, ..Risks::default() };
+        let measured = |key: &ViolationKey| {
+            let windows = windows.filter(|_| key.faults == 1)?;
+            let sampled = windows.strata.get(&Stratum::of(key))?;
+            let hits = sampled.violations.group(key).map_or(0, |group| group.runs);
+            let window = Window::new(hits, sampled, windows.period, confidence);
+            Some(windows.searched.get(key).map_or(window, |length| window.with_lower_limit(*length)))
+        };
+        for (id, groups) in group_by_mechanism(found) {
+            let trigger = |group: &&ViolationGroup| Trigger {
+                kind: group.key.kinds.clone(),
+                control_plane: group.key.control_plane,
+                runs: group.runs,
+                window: measured(&group.key),
+            };
+            let list =
+                if groups[0].key.class == ViolationClass::Flaw { &mut risks.flaws } else { &mut risks.residual_risks };
+            let needs_sampling = enumerated.group(&groups[0].key).is_none();
+            list.push(Risk { needs_sampling, ..Risk::new(id, groups[0], groups.iter().map(trigger).collect()) });
+        }
+        let Some(windows) = windows else { return risks };
+        for (stratum, sampled) in &windows.strata {
+            let total = |hits, is_flaw: bool| {
+                let belongs =
+                    |key: &ViolationKey| Stratum::of(key) == *stratum && (key.class == ViolationClass::Flaw) == is_flaw;
+                let runs: u64 = found.groups.iter().filter(|group| belongs(&group.key)).map(|group| group.runs).sum();
+                let searched = windows.searched.iter().filter(|(key, _)| belongs(key)).map(|(_, length)| *length).max();
+                let window = Window::new(hits, sampled, windows.period, confidence)
+                    .with_lower_limit(searched.unwrap_or_default());
+                let Stratum { kind, control_plane } = stratum.clone();
+                (runs > 0).then_some(Trigger { kind, control_plane, runs, window: Some(window) })
+            };
+            risks.flaw_windows.extend(total(sampled.violations.flawed, true));
+            risks.residual_windows.extend(total(sampled.violations.residual, false));
+        }
+        risks
+    }
+
+    /// Adds the locations of the harmed workloads. `given` is the scenario as it was read.
+    pub(in crate::prove) fn locate(&mut self, given: &Scenario) {
+        let apps: BTreeMap<&String, _> = given.spec.apps.entries().map(|(id, app)| (&app.name, id)).collect_map();
+        for risk in self.flaws.iter_mut().chain(&mut self.residual_risks) {
+            risk.location = risk.worst.workload.as_ref().and_then(|name| given.location(*apps.get(name)?));
+        }
+    }
+
+    /// Recomputes all chances for another failure rate.
+    pub fn assume(&mut self, rate: FailureRate) {
+        let kinds = &self.map.kinds;
+        let per_second = |kind: &str| match rate {
+            FailureRate::MtbfS(mtbf) => 1.0 / mtbf,
+            FailureRate::FaultsPerHour(faults) => {
+                let targets = kinds.iter().find(|(name, _)| *name == kind).map_or(1, |(_, targets)| *targets);
+                faults / 3600.0 / kinds.len() as f64 / targets as f64
+            }
+        };
+        // Faults arrive as a Poisson process, so the chance of at least one in a window is 1 - exp(-expected number).
+        let chance = |triggers: &[Trigger]| {
+            let over = |seconds: fn(&Window) -> f64| {
+                let expected = triggers.iter().map(|it| Some(seconds(it.window.as_ref()?) * per_second(&it.kind)));
+                expected.sum::<Option<f64>>().filter(|_| !triggers.is_empty()).map(|expected| -libm::expm1(-expected))
+            };
+            let chance_interval = [over(|it| it.window_interval_s[0])?, over(|it| it.window_interval_s[1])?];
+            Some(Chance { chance: over(|it| it.window_s)?, chance_interval })
+        };
+        for risk in self.flaws.iter_mut().chain(&mut self.residual_risks) {
+            risk.chance = chance(&risk.by_fault);
+        }
+        (self.flaw_total, self.residual_total) = (chance(&self.flaw_windows), chance(&self.residual_windows));
+        self.failure_rate = rate;
+    }
+}
+
+impl Window {
+    fn new(hits: u64, sampled: &StratumSample, period: Span, confidence: f64) -> Window {
+        let whole = period.as_secs_f64() * sampled.targets as f64;
+        let share = clopper_pearson(hits.min(sampled.runs), sampled.runs, confidence);
+        Window {
+            window_s: whole * hits as f64 / sampled.runs as f64,
+            window_interval_s: [whole * share.low, whole * share.high],
+            targets: sampled.targets,
+            sampled: sampled.runs,
+            hits,
+        }
+    }
+
+    /// Replaces an estimated vulnerable time of zero with `known`, a duration for which a fault is known to cause harm.
+    fn with_lower_limit(self, known: Span) -> Window {
+        let window_s = if self.hits == 0 { known.as_secs_f64() } else { self.window_s };
+        let [low, high] = self.window_interval_s;
+        Window { window_s, window_interval_s: [low, high.max(window_s)], ..self }
+    }
+}
+
+impl Risk {
+    fn new(id: String, worst: &ViolationGroup, mut by_fault: Vec<Trigger>) -> Risk {
+        let length = |trigger: &Trigger| trigger.window.map_or(0.0, |window| window.window_s);
+        by_fault.cold_sort_by(|one, other| length(other).total_cmp(&length(one)).then(other.runs.cmp(&one.runs)));
+        let (key, example) = (&worst.key, &worst.worst);
+        let (title, explanation) = match key.class {
+            ViolationClass::Flaw => (flaw_title(key, example), String::new()),
+            ViolationClass::Unavoidable => {
+                (format!("{} during {}", key.kinds, handover_name(example)), unavoidable_reason(example).to_owned())
+            }
+            ViolationClass::Provider => {
+                ("fault in the provider's control plane".to_owned(), PROVIDER_REASON.to_owned())
+            }
+        };
+        Risk {
+            id,
+            faults: key.faults,
+            title,
+            cause: None,
+            explanation,
+            location: None,
+            window_s: by_fault.first().map(length).filter(|length| *length > 0.0),
+            chance: None,
+            by_fault,
+            worst: WorstRun::new(example),
+            fix: None,
+            example: example.clone(),
+            control_plane: key.control_plane,
+            needs_sampling: false,
+        }
+    }
+}
+
+impl WorstRun {
+    pub(in crate::prove) fn new(example: &ViolatingRun) -> WorstRun {
+        let seconds = |nanos: u64| Span::nanos(nanos).as_secs_f64();
+        WorstRun {
+            seed: example.seed,
+            faults: example.faults.iter().map(format_fault_keys).collect(),
+            invariant: example.invariant.clone(),
+            measure: example.measure,
+            workload: example.workload.clone(),
+            harm_s: seconds(example.observed_ns),
+            control_s: example.control_ns.map(seconds),
+            unavoidable_s: example.replayed_ns.map(seconds),
+            lost: example.lost,
+            message: example.describe_harm(),
+        }
+    }
+}
+
+/// The keys of a `[[fault]]` table on one line.
+pub(in crate::prove) fn format_fault_keys(keys: &FaultKeys) -> String {
+    keys.iter().map(|(key, value)| format!("{key} = {value}")).collect::<Vec<_>>().join(", ")
+}
+
+/// Groups the violations by failure mechanism id. Mechanisms with avoidable harm come first. Within each mechanism, the
+/// most harmful group comes first.
+pub(in crate::prove) fn group_by_mechanism(found: &Violations) -> Vec<(String, Vec<&ViolationGroup>)> {
+    let mut by_id: BTreeMap<String, Vec<&ViolationGroup>> = BTreeMap::new();
+    for group in &found.groups {
+        by_id.entry(mechanism_id(&group.key)).or_default().push(group);
+    }
+    let mut all: Vec<(String, Vec<&ViolationGroup>)> = by_id.into_iter().collect();
+    all.iter_mut().for_each(|(_, groups)| groups.cold_sort_by_key(|group| Reverse(group.worst.severity_key())));
+    all.cold_sort_by_key(|(_, groups)| {
+        (groups[0].key.class, groups[0].key.faults, Reverse(groups[0].worst.severity_key()))
+    });
+    all
+}
+
+fn mechanism_id(key: &ViolationKey) -> String {
+    let harm = key.harm.as_ref().map(|(invariant, measure)| match measure {
+        Measure::TimeAtRisk => "time-at-risk",
+        Measure::TotalOutage => "total-outage",
+        Measure::Invariant => invariant,
+    });
+    let parts = match key.class {
+        ViolationClass::Flaw => [harm, key.workload.as_deref(), key.control_plane.then_some("control-plane")],
+        ViolationClass::Unavoidable => [Some("unavoidable"), Some(&*key.kinds), None],
+        ViolationClass::Provider => [Some("provider"), None, None],
+    };
+    let faults = if key.faults > 1 { format!("/{}-faults", key.faults) } else { String::new() };
+    parts.into_iter().flatten().collect::<Vec<_>>().join("/").replace(' ', "") + &faults
+}
+
+fn flaw_title(key: &ViolationKey, example: &ViolatingRun) -> String {
+    let subject = key.workload.as_ref().map_or_else(|| "the cluster".to_owned(), |app| format!("workload {app}"));
+    let harm = match example.measure {
+        Measure::TimeAtRisk => format!("{subject} drops requests"),
+        Measure::TotalOutage => format!("{subject} has a total outage"),
+        Measure::Invariant if example.invariant == laws::ETCD_QUORUM => "etcd loses quorum".to_owned(),
+        Measure::Invariant => format!("invariant {} is violated", example.invariant),
+    };
+    match (key.faults, key.control_plane) {
+        (1, true) => format!("{harm} after a control-plane fault"),
+        (1, false) => format!("{harm} after one fault"),
+        (faults, _) => format!("{harm} after {faults} faults"),
+    }
+}
+
+fn handover_name(example: &ViolatingRun) -> &'static str {
+    if example.failover { "a leader failover" } else { "an API reconnection" }
+}
+
+const fn unavoidable_reason(example: &ViolatingRun) -> &'static str {
+    match example.failover {
+        true => {
+            "Every control-plane upgrade makes kube-controller-manager change leader, which pauses endpoint updates \
+             and restarts the node monitor grace period."
+        }
+        false => "Every control-plane upgrade restarts the API servers, which delays clients until they reconnect.",
+    }
+}
+
+const PROVIDER_REASON: &str = "The fault delays endpoint updates while a node is drained. The input does not describe \
+    this managed control plane, so its size and failover times are assumptions.";

@@ -1,0 +1,228 @@
+//! The flaws and residual risks (avoidable and unavoidable harm from faults) that a batch of runs found. All figures
+//! are integers, so they survive a file unchanged.
+
+use serde::{Deserialize, Serialize};
+
+use super::control::InjectedFault;
+use crate::fault::Target;
+use crate::observe::laws;
+use crate::prove::stored::tally::FaultKeys;
+
+/// Why a run did more harm than the same faults without an upgrade.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum ViolationClass {
+    /// Harm that a different upgrade plan could avoid.
+    Flaw,
+    /// Harm from a leader failover or an API reconnection, which no upgrade plan avoids.
+    Unavoidable,
+    /// A fault inside a managed control plane that the input does not describe. Counted as unavoidable harm.
+    Provider,
+}
+
+/// The figure on which a run is worse than the same faults without an upgrade.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Measure {
+    /// The total time at risk of dropping requests.
+    TimeAtRisk,
+    /// The longest period in which every request of a client group failed.
+    TotalOutage,
+    /// An invariant other than `no-exposure` was violated.
+    Invariant,
+}
+
+/// A run that shows a violation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ViolatingRun {
+    pub(crate) seed: u64,
+    pub(crate) faults: Vec<FaultKeys>,
+    /// When the first fault was injected.
+    pub(crate) at_ns: u64,
+    pub(crate) invariant: String,
+    pub(crate) measure: Measure,
+    pub(crate) workload: Option<String>,
+    /// The value of `measure`. For `etcd-quorum`, the time without quorum.
+    pub(crate) observed_ns: u64,
+    /// The value of `measure` without an upgrade, if it was compared.
+    pub(crate) control_ns: Option<u64>,
+    /// The value of `measure` with only the upgrade's unavoidable leader failovers and API reconnections, if it had
+    /// any.
+    pub(crate) replayed_ns: Option<u64>,
+    /// Whether a leader failover overlapped the harm.
+    pub(crate) failover: bool,
+    /// Whether an API reconnection overlapped the harm.
+    pub(crate) reconnection: bool,
+    pub(crate) lost: u64,
+}
+
+impl ViolatingRun {
+    /// The harm beyond what the same faults do without an upgrade, in nanoseconds.
+    pub(crate) fn extra_ns(&self) -> u64 {
+        self.observed_ns.saturating_sub(self.control_ns.unwrap_or(0))
+    }
+
+    /// The sort key for severity. Greater is worse.
+    pub(crate) fn severity_key(&self) -> (Measure, u64) {
+        (self.measure, self.extra_ns())
+    }
+
+    /// Describes the harm with and without the upgrade, as a clause.
+    pub(crate) fn describe_harm(&self) -> String {
+        let subject = self.workload.as_ref().map_or_else(|| "the cluster".to_owned(), |app| format!("workload {app}"));
+        let (observed, lost) = (format_seconds(self.observed_ns), self.lost);
+        let (harm, control) = match self.measure {
+            Measure::TimeAtRisk => ("is at risk of dropping requests", "puts requests at risk"),
+            Measure::TotalOutage => ("has a total outage", "causes a total outage"),
+            Measure::Invariant if self.invariant == laws::ETCD_QUORUM => {
+                return format!("etcd loses quorum for {observed}");
+            }
+            Measure::Invariant => return format!("invariant {} is violated", self.invariant),
+        };
+        let fault = if self.faults.len() == 1 { "the same fault" } else { "the same combination of faults" };
+        let control = match (self.control_ns, self.measure) {
+            (None, _) => String::new(),
+            (Some(0), Measure::TotalOutage) => format!("; without an upgrade, {fault} causes no total outage"),
+            (Some(0), _) => format!("; without an upgrade, {fault} puts no request at risk"),
+            (Some(most), _) => format!("; without an upgrade, {fault} {control} for up to {}", format_seconds(most)),
+        };
+        format!("{subject} {harm} for {observed} ({lost} lost in this run){control}")
+    }
+}
+
+/// Nanoseconds as text, such as `74.1 s`.
+fn format_seconds(nanos: u64) -> String {
+    match nanos {
+        1..50_000_000 => "less than 0.1 s".to_owned(),
+        _ => format!("{:.1} s", nanos as f64 / 1e9),
+    }
+}
+
+/// Groups the violations of runs that differ only in seed, target and injection time.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct ViolationKey {
+    pub(crate) class: ViolationClass,
+    /// The number of injected faults.
+    pub(crate) faults: u32,
+    /// For avoidable harm (a flaw), the violated invariant and the measure.
+    pub(crate) harm: Option<(String, Measure)>,
+    /// For avoidable harm (a flaw), the harmed workload.
+    pub(crate) workload: Option<String>,
+    /// Whether a fault targeted the control plane.
+    pub(crate) control_plane: bool,
+    /// The fault kinds, joined by ` + `.
+    pub(crate) kinds: String,
+}
+
+/// One violation in one run.
+#[derive(Clone, Debug)]
+pub(crate) struct Violation {
+    pub(crate) key: ViolationKey,
+    pub(crate) example: ViolatingRun,
+}
+
+impl Violation {
+    pub(crate) fn new(class: ViolationClass, faults: &[InjectedFault<'_>], example: ViolatingRun) -> Violation {
+        let flaw = Some(&example).filter(|_| class == ViolationClass::Flaw);
+        let mut kinds: Vec<&str> = faults.iter().map(|(fault, _)| fault.kind.entry.name).collect();
+        kinds.sort_unstable();
+        let key = ViolationKey {
+            class,
+            faults: faults.len() as u32,
+            harm: flaw.map(|flaw| (flaw.invariant.clone(), flaw.measure)),
+            workload: flaw.and_then(|flaw| flaw.workload.clone()),
+            control_plane: faults.iter().any(|(fault, _)| matches!(fault.target, Target::Master(_))),
+            kinds: kinds.join(" + "),
+        };
+        Violation { key, example }
+    }
+}
+
+/// The violations with one [`ViolationKey`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ViolationGroup {
+    pub(crate) key: ViolationKey,
+    pub(crate) runs: u64,
+    /// The first and last injection time.
+    pub(crate) between_ns: [u64; 2],
+    /// The worst run, or the first of several equally bad runs.
+    pub(crate) worst: ViolatingRun,
+}
+
+/// The worst violation of a single fault of one kind that was injected in one second of the upgrade.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct RiskPlotPoint {
+    pub(crate) kind: String,
+    pub(crate) second: u64,
+    pub(crate) is_flaw: bool,
+    /// The harm beyond what the same fault does without an upgrade. Zero for invariants that have no duration.
+    pub(crate) extra_ms: u64,
+}
+
+/// The flaws and residual risks (avoidable and unavoidable harm from faults) in a batch of runs. A
+/// [`Journal`](crate::prove::Journal) stores it beside the batch's tally.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Violations {
+    /// The number of runs with avoidable harm (a flaw).
+    pub(crate) flawed: u64,
+    /// The number of runs with only unavoidable harm (a residual risk).
+    pub(crate) residual: u64,
+    /// The violations grouped by mechanism and fault kinds, sorted by key.
+    pub(crate) groups: Vec<ViolationGroup>,
+    /// The points of the risk plot, sorted by fault kind and second.
+    pub(crate) marks: Vec<RiskPlotPoint>,
+}
+
+impl Violations {
+    /// Adds the violations of one run.
+    pub(crate) fn add_run(&mut self, run: Vec<Violation>) {
+        let Some(first) = run.first() else { return };
+        let is_flaw = first.key.class == ViolationClass::Flaw;
+        *(if is_flaw { &mut self.flawed } else { &mut self.residual }) += 1;
+        for Violation { key, example } in run {
+            if key.faults == 1 {
+                let (second, extra_ms) = (example.at_ns / 1_000_000_000, example.extra_ns().div_ceil(1_000_000));
+                self.add_mark(&RiskPlotPoint { kind: key.kinds.clone(), second, is_flaw, extra_ms });
+            }
+            self.add_group(&ViolationGroup { key, runs: 1, between_ns: [example.at_ns; 2], worst: example });
+        }
+    }
+
+    /// Adds another batch. Its counts may come from an edited file, so sums saturate.
+    pub(crate) fn add(&mut self, other: &Violations) {
+        self.flawed = self.flawed.saturating_add(other.flawed);
+        self.residual = self.residual.saturating_add(other.residual);
+        other.groups.iter().for_each(|group| self.add_group(group));
+        other.marks.iter().for_each(|mark| self.add_mark(mark));
+    }
+
+    pub(crate) fn group(&self, key: &ViolationKey) -> Option<&ViolationGroup> {
+        self.groups.binary_search_by(|group| group.key.cmp(key)).ok().map(|index| &self.groups[index])
+    }
+
+    fn add_group(&mut self, other: &ViolationGroup) {
+        match self.groups.binary_search_by(|group| group.key.cmp(&other.key)) {
+            Err(index) => self.groups.insert(index, other.clone()),
+            Ok(index) => {
+                let group = &mut self.groups[index];
+                group.runs = group.runs.saturating_add(other.runs);
+                let ([first, last], [other_first, other_last]) = (group.between_ns, other.between_ns);
+                group.between_ns = [first.min(other_first), last.max(other_last)];
+                if other.worst.severity_key() > group.worst.severity_key() {
+                    group.worst = other.worst.clone();
+                }
+            }
+        }
+    }
+
+    fn add_mark(&mut self, other: &RiskPlotPoint) {
+        match self.marks.binary_search_by(|mark| (&mark.kind, mark.second).cmp(&(&other.kind, other.second))) {
+            Err(index) => self.marks.insert(index, other.clone()),
+            Ok(index) => {
+                let mark = &mut self.marks[index];
+                (mark.is_flaw, mark.extra_ms) = (mark.is_flaw, mark.extra_ms).max((other.is_flaw, other.extra_ms));
+            }
+        }
+    }
+}

@@ -1,0 +1,93 @@
+//! Estimates the probability that an upgrade fails under random faults, by weighting each number of faults by its
+//! probability.
+//!
+//! Faults arrive independently at a given hourly rate, so their number is Poisson distributed. The failure rate with
+//! `k` faults comes from the seeds sampled with `k` faults. The upper limit assumes that untested numbers of faults
+//! always fail.
+
+use serde::Serialize;
+
+use crate::base::Span;
+use crate::prove::report::Stage;
+use crate::statistics::sequential::{Count, confidence_sequence};
+
+/// The fewest seeds for each number of faults when estimating a failure probability. If many runs fail, the sequential
+/// test would stop after a handful, which says little about the rate.
+pub const SEEDS_LEAST: u64 = 1_000;
+
+/// The probability of one number of faults, and the failure rate with that many.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+pub struct Part {
+    /// The number of faults.
+    pub faults: u32,
+    /// The probability that exactly this many faults occur during an upgrade.
+    pub chance: f64,
+    /// The lower and upper limit of the probability that an upgrade with this many faults fails.
+    pub fails: [f64; 2],
+}
+
+/// The probability that an upgrade fails under random faults.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct Weighed {
+    /// The expected number of faults per hour.
+    pub faults_per_hour: f64,
+    /// The duration of the fault-free upgrade, in hours.
+    pub hours: f64,
+    /// The contribution of each number of faults.
+    pub parts: Vec<Part>,
+    /// The probability of more faults than were tested.
+    pub more: f64,
+    /// The confidence interval of the probability that an upgrade fails.
+    pub fails: [f64; 2],
+}
+
+/// Combines the failure rates for up to `faults` faults into one probability. The error probability is split evenly
+/// among the intervals, so that all hold simultaneously.
+pub(in crate::prove) fn failure_probability(
+    stages: &[Stage],
+    faults: u32,
+    (faults_per_hour, confidence): (f64, f64),
+    length: Span,
+) -> Weighed {
+    let hours = length.as_secs_f64() / 3600.0;
+    let mean = faults_per_hour * hours;
+    let each = 1.0 - (1.0 - confidence) / f64::from(faults + 1);
+    let fails = |number: u32| {
+        let sampled = stages.iter().find(|stage| stage.faults == number && stage.rate.is_some());
+        sampled.map_or([0.0, 1.0], |stage| {
+            let count = Count { failed: stage.tally.refuted, runs: stage.tally.runs };
+            let interval = confidence_sequence(count, each);
+            [interval.low, interval.high]
+        })
+    };
+    let part = |faults| Part { faults, chance: poisson_pmf(mean, faults), fails: fails(faults) };
+    let parts: Vec<Part> = (0..=faults).map(part).collect();
+    let more = (1.0 - parts.iter().map(|part| part.chance).sum::<f64>()).max(0.0);
+    let sum = |end: usize| parts.iter().map(|part| part.chance * part.fails[end]).sum::<f64>();
+    let fails = [sum(0), (sum(1) + more).min(1.0)];
+    Weighed { faults_per_hour, hours, parts, more, fails }
+}
+
+/// The probability that a Poisson variable with this mean equals `count`.
+pub(in crate::prove) fn poisson_pmf(mean: f64, count: u32) -> f64 {
+    (1..=count).fold(libm::exp(-mean), |chance, k| chance * mean / f64::from(k))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn poisson_probabilities_sum_to_one_and_match_a_known_value() {
+        let chances: Vec<f64> = (0..40).map(|count| poisson_pmf(2.5, count)).collect();
+        assert!((chances.iter().sum::<f64>() - 1.0).abs() < 1e-12);
+        assert!((chances[3] - 0.213_763).abs() < 1e-6, "{}", chances[3]);
+    }
+
+    #[test]
+    fn untested_fault_counts_are_assumed_to_fail_in_the_upper_limit() {
+        let found = failure_probability(&[], 1, (1.0, 0.95), Span::mins(60));
+        assert_eq!((found.fails, found.hours), ([0.0, 1.0], 1.0));
+        assert!((found.more - (1.0 - 2.0 * libm::exp(-1.0))).abs() < 1e-12);
+    }
+}

@@ -1,0 +1,306 @@
+//! Compares variants of a scenario on the same seeds, so that all of them see the same random events.
+
+mod differences;
+mod risk;
+mod row;
+
+use std::collections::BTreeSet;
+use std::sync::atomic::AtomicBool;
+
+use serde::Serialize;
+
+pub use self::differences::{DifferenceKind, SettingDifference};
+pub use self::risk::{RiskOptions, VariantRisk};
+use self::row::VariantRuns;
+pub use self::row::{FinalState, Row, Spread};
+use super::drawn::Drawn;
+use super::ranking::{self, Difference, NoWinner, Tie};
+use crate::base::ColdSort;
+use crate::prove::assess::risk::FailureRate;
+use crate::prove::explore::alike::Part;
+use crate::prove::explore::search::ENUMERATED_SEED;
+use crate::prove::review::{AssumptionReview, Monitor};
+use crate::prove::stored::batch::{BatchRunner, Failed, Work, catch_failure};
+use crate::scenario::Scenario;
+use crate::scenario::grid::{Cell, Factor, Grid};
+use crate::sim::caveats::Caveats;
+use crate::sim::outcome::{ScenarioId, Verdict};
+use crate::sim::{self, MODEL_VERSION, Needs, Watch};
+use crate::strategy::Target;
+
+/// One of the upgrade plans that are compared.
+#[derive(Clone, Debug)]
+pub struct Variant {
+    /// The variant's name in reports.
+    pub name: String,
+    /// The variant's scenario.
+    pub plan: Scenario,
+}
+
+/// The result of a comparison. `rollproof compare` prints it as JSON, field by field.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct Comparison {
+    /// Version of this format.
+    pub schema: u32,
+    /// The scenario before it was varied.
+    pub scenario: ScenarioId,
+    /// Version of the simulation model.
+    pub model_version: String,
+    /// The number of seeds of each variant, starting at 1.
+    pub seeds: u64,
+    /// Confidence level of the intervals.
+    pub confidence: f64,
+    /// The name of the first row, if it meets the objectives on every seed, completes the upgrade, was hit by every
+    /// scheduled fault and is significantly better than every other row.
+    pub winner: Option<String>,
+    /// Why there is no winner.
+    pub no_winner: Option<NoWinner>,
+    /// The criterion that ranks the second row behind the first. `None` if all criteria are equal.
+    pub lead: Option<Difference>,
+    /// What was varied. Empty if the variants were not built as a grid.
+    pub factors: Vec<Factor>,
+    /// The overrides that apply to all variants (`--set`).
+    pub settings: Vec<String>,
+    /// The component failure rate from which each variant's chance of harm is computed. `None` unless the variants were
+    /// ranked by their risk under one fault.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failure_rate: Option<FailureRate>,
+    /// The fault kinds that each variant's chance of harm covers.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub fault_kinds: Vec<&'static str>,
+    /// The invariants that each variant's chance of harm covers. `None` means the objective's invariants.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fault_invariants: Option<Vec<&'static str>>,
+    /// The variants in the order of the ranking.
+    pub rows: Vec<Row>,
+    /// Comparisons of each other variant with the top-ranked variant, on the same seeds.
+    pub pairs: Vec<Pair>,
+    /// The variants that are not significantly worse than the top-ranked variant, in the order of the ranking.
+    pub ties: Vec<Tie>,
+    /// The defaults that differ between variants, and the settings that a variant ignores.
+    pub differences: Vec<SettingDifference>,
+    /// Sentences on the infrastructure that variants were given in place of their strategy's defaults.
+    pub shared_infrastructure: Vec<String>,
+    /// The unsimulated input and assumed values of the top-ranked variant.
+    #[serde(flatten)]
+    pub caveats: Caveats,
+    /// Problems that the cluster had before the upgrade.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub existing_problems: Vec<String>,
+    /// Hash of all runs' digests, in the order of the ranking.
+    pub digest: String,
+    /// The words of the command that reproduces the comparison, for reports. Empty unless the caller sets it.
+    #[serde(skip)]
+    pub command: Vec<String>,
+    /// The scenario's `about`.
+    #[serde(skip)]
+    pub about: String,
+}
+
+impl Comparison {
+    /// Whether the ranking can be relied on: `undecided` if unsimulated input (or, in a strict scenario, an assumed
+    /// value) could change the ranking, and otherwise `holds`.
+    pub fn verdict(&self) -> Verdict {
+        self.caveats.verdict(Verdict::Holds)
+    }
+}
+
+/// Two variants on the same seeds. Differences are the second's figures minus the first's.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct Pair {
+    /// The name of the first variant.
+    pub first: String,
+    /// The name of the second variant.
+    pub second: String,
+    /// The number of seeds that refute only the first variant, and only the second variant.
+    pub only: (u64, u64),
+    /// The p-value of the difference in refuted seeds (exact McNemar test). It is Holm-corrected for all pairs of
+    /// variants, because the same runs decide which variant comes first.
+    pub p: f64,
+    /// Confidence interval of the median difference in time at risk, in seconds. Not corrected for multiple comparisons.
+    pub exposed_s: Option<(f64, f64)>,
+    /// Confidence interval of the median difference in duration, over the seeds on which both variants completed.
+    pub seconds: Option<(f64, f64)>,
+}
+
+/// The number of seeds that are simulated between two writes to the journal.
+const SEEDS_PER_ROUND: usize = 64;
+
+/// Simulates every variant on the seeds from 1, except for the runs that the journal has, and ranks the variants.
+///
+/// # Errors
+/// If a run could not finish.
+pub fn compare(
+    base: &Scenario,
+    variants: &[Variant],
+    (seeds, confidence): (u64, f64),
+    work: &mut Work<'_>,
+) -> Result<Comparison, Failed> {
+    compare_grid(base, variants, &Grid::default(), seeds, confidence, work)
+}
+
+/// Like [`compare`], for the variants that [`expand`](crate::scenario::grid::expand) built.
+///
+/// # Errors
+/// If a run could not finish.
+pub fn compare_grid(
+    base: &Scenario,
+    variants: &[Variant],
+    grid: &Grid,
+    seeds: u64,
+    confidence: f64,
+    work: &mut Work<'_>,
+) -> Result<Comparison, Failed> {
+    compare_risks(base, variants, grid, seeds, confidence, None, work)
+}
+
+/// Like [`compare_grid`]. With `risk`, it also proves each variant with one fault, and ranks by the chance of harm.
+///
+/// # Errors
+/// If a run could not finish.
+pub fn compare_risks(
+    base: &Scenario,
+    variants: &[Variant],
+    grid: &Grid,
+    seeds: u64,
+    confidence: f64,
+    risk: Option<&RiskOptions>,
+    work: &mut Work<'_>,
+) -> Result<Comparison, Failed> {
+    let (review, variants) = &review_variants(variants, work.stop)?;
+    let mut crew = BatchRunner::new(work)?;
+    let all_runs = simulate(variants, &Vec::from_iter(1..=seeds), &mut crew)?;
+    let fired: BTreeSet<&str> = all_runs.iter().flatten().flat_map(|run| &run.fired).map(String::as_str).collect();
+    let any_upgrades = variants.iter().any(|variant| changes_version(&variant.plan));
+    let undescribed = Cell::default();
+    let runs_of = |(index, (variant, runs))| VariantRuns {
+        variant,
+        cell: grid.cells.get(index).unwrap_or(&undescribed),
+        runs: Vec::as_slice(runs),
+        fired_elsewhere: &fired,
+        skips_upgrade: any_upgrades && variant.plan.strategy.entry.target == Target::Ignored,
+    };
+    let inputs: Vec<VariantRuns<'_>> = variants.iter().zip(&all_runs).enumerate().map(runs_of).collect();
+    let stop = crew.stop_flag();
+    let mut rows: Vec<Row> =
+        crew.map_parallel(&inputs, |runs| runs.summarize(stop)).into_iter().collect::<Result<_, _>>()?;
+    if let Some(options) = risk {
+        for (row, variant) in rows.iter_mut().zip(variants).filter(|(row, _)| row.always_holds()) {
+            row.risk = risk::measure(variant, options, crew.work())?;
+        }
+    }
+    let ranking = ranking::rank(&mut rows, confidence, risk.is_some());
+    let (plan, simulated) =
+        match rows.first().and_then(|row| Some((row, inputs.iter().find(|it| it.matches_row(row))?))) {
+            Some((row, it)) => (&it.variant.plan, if row.refuted == 0 { Verdict::Holds } else { Verdict::Refuted }),
+            None => (base, Verdict::Undecided),
+        };
+    let mut digest = blake3::Hasher::new();
+    for run in rows.iter().flat_map(|row| &row.runs) {
+        digest.update(run.digest.as_bytes());
+    }
+    let monitor = Monitor::new(Some(stop), crew.work().progress);
+    Ok(Comparison {
+        caveats: catch_failure(ENUMERATED_SEED, Vec::new, || review.caveats(plan, simulated, monitor))?,
+        existing_problems: sim::existing_problems(plan, ENUMERATED_SEED),
+        schema: 1,
+        scenario: ScenarioId { name: base.name.clone(), hash: base.hash.clone() },
+        model_version: MODEL_VERSION.to_owned(),
+        seeds,
+        confidence,
+        winner: rows.first().filter(|_| ranking.no_winner.is_none()).map(|row| row.name.clone()),
+        no_winner: ranking.no_winner,
+        lead: ranking.lead,
+        factors: grid.factors.clone(),
+        settings: Vec::new(),
+        failure_rate: risk.map(|options| options.failure_rate),
+        fault_invariants: risk.and_then(|options| options.proof.laws.clone()),
+        fault_kinds: risk.iter().flat_map(|options| &options.proof.kinds).map(|kind| kind.entry.name).collect(),
+        rows,
+        pairs: ranking.pairs,
+        ties: ranking.ties,
+        differences: differences::find(&inputs),
+        shared_infrastructure: grid.shared_infrastructure.clone(),
+        digest: digest.finalize().to_hex()[..32].to_owned(),
+        command: Vec::new(),
+        about: base.about.clone(),
+    })
+}
+
+fn changes_version(plan: &Scenario) -> bool {
+    plan.strategy.entry.target != Target::Ignored && plan.spec.control_plane.from != plan.spec.control_plane.to
+}
+
+/// Simulates one shard's seeds of all variants into the journal, from which [`compare`] can continue. Returns the
+/// number of runs.
+///
+/// # Errors
+/// If a run could not finish.
+pub fn draw_part(variants: &[Variant], seeds: u64, part: Part, work: &mut Work<'_>) -> Result<u64, Failed> {
+    let own: Vec<u64> = (1..=seeds).filter(|seed| part.contains_seed(*seed)).collect();
+    let (_, variants) = &review_variants(variants, work.stop)?;
+    let all_runs = simulate(variants, &own, &mut BatchRunner::new(work)?)?;
+    Ok(all_runs.iter().map(|runs| runs.len() as u64).sum())
+}
+
+/// The variants to simulate. If a variant fails only because of assumed infrastructure (node capacity or load
+/// balancer), all variants get more favorable infrastructure, so that they stay comparable.
+fn review_variants(variants: &[Variant], stop: &AtomicBool) -> Result<(AssumptionReview, Vec<Variant>), Failed> {
+    // The order in which the variants were given must not affect the result.
+    let mut plans: Vec<&Scenario> = variants.iter().map(|variant| &variant.plan).collect();
+    plans.cold_sort_by_key(|&plan| &plan.hash);
+    let mut review = AssumptionReview::unchanged(ENUMERATED_SEED);
+    for plan in plans {
+        review = catch_failure(ENUMERATED_SEED, Vec::new, || AssumptionReview::new(plan, ENUMERATED_SEED, Some(stop)))?;
+        if review.replaces_infrastructure() {
+            break;
+        }
+    }
+    let basis =
+        |it: &Variant| Variant { name: it.name.clone(), plan: review.scenario_to_simulate(&it.plan).into_owned() };
+    let variants = variants.iter().map(basis).collect();
+    Ok((review, variants))
+}
+
+/// One variant and seed to simulate.
+struct PendingRun {
+    variant: usize,
+    seed: u64,
+    /// The run's name in the journal.
+    name: String,
+    known: Option<Drawn>,
+}
+
+/// Each variant's runs on these seeds. Reuses the runs that the journal has, and stores new runs there.
+fn simulate(variants: &[Variant], seeds: &[u64], crew: &mut BatchRunner<'_, '_>) -> Result<Vec<Vec<Drawn>>, Failed> {
+    let stop = crew.stop_flag();
+    let total = (seeds.len() * variants.len()) as u64;
+    let stage = format!("simulating {} variants", variants.len());
+    let mut all_runs: Vec<Vec<Drawn>> = vec![Vec::new(); variants.len()];
+    for round in seeds.chunks(SEEDS_PER_ROUND) {
+        crew.report_progress(&stage, all_runs.iter().map(|runs| runs.len() as u64).sum(), total);
+        let job = |(variant, seed): (usize, u64)| {
+            let name = format!("{}/{seed}", variant + 1);
+            PendingRun { variant, seed, known: crew.stored_run(&name), name }
+        };
+        let due = (0..variants.len()).flat_map(|variant| round.iter().map(move |seed| (variant, *seed)));
+        let jobs: Vec<PendingRun> = due.map(job).collect();
+        let runs = crew.map_parallel(&jobs, |job| match &job.known {
+            Some(run) => Ok(run.clone()),
+            None => {
+                let watch = Watch { stop: Some(stop), ..Watch::default() };
+                catch_failure(job.seed, Vec::new, || {
+                    sim::run_for(Needs::Totals, &variants[job.variant].plan, job.seed, watch)
+                })
+                .map(|run| Drawn::of(&run.outcome))
+            }
+        });
+        for (job, run) in jobs.iter().zip(runs) {
+            let run = run?;
+            crew.store_run(&job.name, &run)?;
+            all_runs[job.variant].push(run);
+        }
+    }
+    Ok(all_runs)
+}

@@ -1,0 +1,60 @@
+//! Measures the chance that one fault does extra harm during a variant's upgrade.
+
+use serde::Serialize;
+
+use super::Variant;
+use crate::prove::ask::Ask;
+use crate::prove::assess::risk::{Chance, FailureRate, Risk};
+use crate::prove::explore::search::{self, AnalysisDepth};
+use crate::prove::stored::batch::{Failed, NoJournal, Work};
+use crate::prove::{Manner, Proof};
+use crate::sim::outcome::Verdict;
+
+/// The options for ranking variants by their risk under one fault.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct RiskOptions {
+    /// The options of each variant's proof. Only one fault is injected, whatever `faults` says.
+    pub proof: Ask,
+    /// The component failure rate from which the chances of harm are computed.
+    pub failure_rate: FailureRate,
+}
+
+/// The avoidable and unavoidable harm that one fault does during a variant's upgrade.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct VariantRisk {
+    /// The chance per upgrade that a fault causes avoidable harm (a flaw). `None` if no flaw was found.
+    pub flaw_total: Option<Chance>,
+    /// The chance per upgrade that a fault causes unavoidable harm (a residual risk). `None` if none was found.
+    pub residual_total: Option<Chance>,
+    /// Harm that the variant could avoid, worst first. `prove` adds the causes and fixes.
+    pub flaws: Vec<Risk>,
+    /// Harm that no plan avoids, worst first.
+    pub residual_risks: Vec<Risk>,
+}
+
+/// Proves a variant with one fault. `None` if the variant fails without faults, or if the proof cannot measure its
+/// risk.
+pub(super) fn measure(
+    variant: &Variant,
+    options: &RiskOptions,
+    outer: &Work<'_>,
+) -> Result<Option<VariantRisk>, Failed> {
+    let Work { jobs, progress, stop, over, .. } = *outer;
+    let progress = |stage: &str, done, of| progress(&format!("{}: {stage}", variant.name), done, of);
+    let mut work = Work { jobs, progress: &progress, stop, over, journal: &mut NoJournal };
+    let ask = Ask { faults: 1, statics: false, faults_per_hour: None, ..options.proof.clone() };
+    let Proof { mut risks, stages, verdict, .. } =
+        search::search(&variant.plan, &ask, Manner::default(), AnalysisDepth::Windows, &mut work)?;
+    risks.assume(options.failure_rate);
+    let has_all_chances = risks.flaws.is_empty() == risks.flaw_total.is_none()
+        && risks.residual_risks.is_empty() == risks.residual_total.is_none();
+    let is_measured = stages.len() > 1 && verdict != Verdict::Undecided && has_all_chances;
+    Ok(is_measured.then_some(VariantRisk {
+        flaw_total: risks.flaw_total,
+        residual_total: risks.residual_total,
+        flaws: risks.flaws,
+        residual_risks: risks.residual_risks,
+    }))
+}

@@ -1,0 +1,337 @@
+//! Summarises the runs of one variant.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::AtomicBool;
+
+use serde::Serialize;
+
+use super::{Variant, VariantRisk};
+use crate::base::{ColdSort, CollectMap, Ratio};
+use crate::prove::comparison::drawn::{Drawn, Ending, to_seconds};
+use crate::prove::comparison::sweep::Sweep;
+use crate::prove::explain;
+use crate::prove::stored::batch::{Failed, catch_failure};
+use crate::scenario;
+use crate::scenario::grid::Cell;
+use crate::sim::outcome::NodeCount;
+use crate::sim::{self, Finished, Outcome, Watch};
+use crate::statistics::quantiles;
+
+const P5: Ratio = Ratio::from_ppm(50_000);
+const MEDIAN: Ratio = Ratio::from_ppm(500_000);
+const P95: Ratio = Ratio::from_ppm(950_000);
+/// The number of upgrade phases that a row's explanation names.
+const MAX_LISTED_PHASES: usize = 3;
+
+/// The distribution of a figure over seeds.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
+pub struct Spread {
+    /// The median.
+    pub median: f64,
+    /// The 5th percentile.
+    pub low: f64,
+    /// The 95th percentile.
+    pub high: f64,
+}
+
+/// The results of one variant.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct Row {
+    /// The variant's name.
+    pub name: String,
+    /// A shorter name for tables and charts.
+    pub label: String,
+    /// The name of the variant's strategy.
+    pub strategy: String,
+    /// The hash of the variant's scenario.
+    pub hash: String,
+    /// The variant's strategy settings and the other keys that it changes, as `PATH=VALUE`.
+    pub settings: Vec<String>,
+    /// Warnings about the variant's scenario.
+    pub warnings: Vec<String>,
+    /// The number of seeds on which the variant met the objectives.
+    pub holds: u64,
+    /// The number of seeds that refute the variant.
+    pub refuted: u64,
+    /// The number of seeds on which each invariant was violated.
+    pub violations: BTreeMap<String, u64>,
+    /// The number of seeds on which the upgrade completed.
+    pub completed: u64,
+    /// The number of seeds by how the upgrade ended.
+    pub endings: BTreeMap<Ending, u64>,
+    /// Whether the strategy leaves the Kubernetes version unchanged although other variants upgrade it.
+    pub skips_upgrade: bool,
+    /// The number of faults that fired during the upgrade, summed over seeds. A recurring fault counts once per seed.
+    pub faults_fired: u64,
+    /// For each scheduled fault, the number of seeds on which it did not fire during the upgrade, if there are any.
+    pub faults_missed: BTreeMap<String, u64>,
+    /// Requests lost in a run.
+    pub lost: Spread,
+    /// Lost requests of all runs, by cause.
+    pub by_cause: BTreeMap<String, u64>,
+    /// Time at risk in a run, in seconds.
+    pub exposed_s: Spread,
+    /// Duration of the completed upgrades, in seconds. Infinite, and `null` in JSON, if none completed.
+    pub seconds: Spread,
+    /// The number of maintenance windows that the upgrade needs at the 95th percentile. The window is the strategy's,
+    /// or else `objective.max_duration`. `None` if there is neither, or if no upgrade completed.
+    pub maintenance_windows: Option<u64>,
+    /// The lowest etcd failure tolerance in any run. `None` if etcd is not observable.
+    pub quorum_margin: Option<i64>,
+    /// The longest API outage in any run, in seconds. `None` for a managed control plane.
+    pub api_gap_s: Option<f64>,
+    /// The mean number of replacement pods per pod.
+    pub moves_per_pod: f64,
+    /// The workload with the lowest share of Ready pods in any run, and that share.
+    pub min_ready: Option<(String, f64)>,
+    /// The highest number of nodes above the cluster's normal size in any run.
+    pub peak_extra_nodes: u64,
+    /// The mean node-hours above the cluster's normal size. A run that never ends counts until the simulation stops.
+    pub extra_node_hours: f64,
+    /// The mean price of the extra node-hours. `None` if no node pool has a price.
+    pub extra_cost: Option<f64>,
+    /// The median time until a control-plane node runs the new version and cannot be rolled back, in seconds. `None` if
+    /// no such node is upgraded, or for a managed control plane.
+    pub no_return_s: Option<f64>,
+    /// The variant's risk under one fault. `None` if that was not requested, if the variant fails without faults, or if
+    /// its proof is undecided.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub risk: Option<VariantRisk>,
+    /// The state of the cluster after the first seed on which the upgrade did not complete.
+    pub final_state: Option<FinalState>,
+    /// Histograms of the variant's runs.
+    pub sweep: Sweep,
+    /// Whether no other variant is at least as good in both time at risk and duration, and better in one.
+    pub front: bool,
+    /// Lines that explain the first refuted seed, or else name the longest upgrade phases.
+    pub mechanism: Vec<String>,
+    /// The variant's scenario as TOML.
+    #[serde(skip)]
+    pub document: String,
+    /// For each factor of the grid, the index of this variant's value.
+    #[serde(skip)]
+    pub(crate) levels: Vec<usize>,
+    /// The variant's runs, starting with seed 1.
+    #[serde(skip)]
+    pub(crate) runs: Vec<Drawn>,
+}
+
+/// The state in which an incomplete upgrade left the cluster.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct FinalState {
+    /// The seed of the run.
+    pub seed: u64,
+    /// How the upgrade ended.
+    pub ending: Ending,
+    /// The time from the start of the upgrade until its last progress, in seconds.
+    pub after_s: f64,
+    /// The error or blocking condition.
+    pub blocker: Option<String>,
+    /// Whether the upgrade tool rolled back.
+    pub rolled_back: bool,
+    /// The duration of the rollback, in seconds.
+    pub rollback_s: Option<f64>,
+    /// The nodes of the upgraded node groups, by group and version.
+    pub nodes: Vec<NodeCount>,
+}
+
+impl Row {
+    /// The number of seeds on which the variant actually upgraded the cluster.
+    pub(crate) const fn upgraded_seeds(&self) -> u64 {
+        if self.skips_upgrade { 0 } else { self.completed }
+    }
+
+    /// Whether a proof with one fault found harm that the variant could avoid (a flaw).
+    pub(crate) fn has_flaws(&self) -> bool {
+        self.risk.as_ref().is_some_and(|risk| !risk.flaws.is_empty())
+    }
+
+    /// Whether the variant met the objectives on every seed.
+    pub(crate) fn always_holds(&self) -> bool {
+        self.holds == self.runs.len() as u64
+    }
+}
+
+/// One variant with its runs.
+pub(super) struct VariantRuns<'a> {
+    pub(super) variant: &'a Variant,
+    pub(super) cell: &'a Cell,
+    pub(super) runs: &'a [Drawn],
+    /// The faults that fired during the upgrade in any run of any variant.
+    pub(super) fired_elsewhere: &'a BTreeSet<&'a str>,
+    pub(super) skips_upgrade: bool,
+}
+
+impl VariantRuns<'_> {
+    pub(super) fn matches_row(&self, row: &Row) -> bool {
+        self.variant.name == row.name && self.variant.plan.hash == row.hash
+    }
+
+    /// Summarises the variant's runs. Simulates up to two seeds again to get details for the report.
+    pub(super) fn summarize(&self, stop: &AtomicBool) -> Result<Row, Failed> {
+        let (Variant { name, plan }, runs) = (self.variant, self.runs);
+        let is_managed = plan.spec.control_plane.managed;
+        let mean = |sum: f64| sum / runs.len().max(1) as f64;
+        let count = |keep: fn(&Drawn) -> bool| runs.iter().filter(|run| keep(run)).count() as u64;
+        let pods: u64 = plan.spec.apps.iter().map(|app| u64::from(app.replicas)).sum();
+        let by_cause = sum_by_key(runs.iter().flat_map(|run| &run.causes).map(|(cause, lost)| (cause.clone(), *lost)));
+        let no_return = quantiles::of_integers(&sorted(runs.iter().filter_map(|run| run.no_return)), MEDIAN);
+        let mut sweep = Sweep::default();
+        runs.iter().for_each(|run| sweep.add(run.point));
+        Ok(Row {
+            name: name.clone(),
+            label: if self.cell.label.is_empty() { name.clone() } else { self.cell.label.clone() },
+            strategy: plan.strategy.name().to_owned(),
+            hash: plan.hash.clone(),
+            settings: self.cell.settings.clone(),
+            warnings: self.cell.warnings.clone(),
+            holds: count(|run| run.holds),
+            refuted: count(|run| run.refuted),
+            violations: sum_by_key(runs.iter().flat_map(|run| &run.violated).map(|name| (name.clone(), 1))),
+            completed: count(Drawn::is_completed),
+            endings: sum_by_key(runs.iter().map(|run| (run.ending, 1))),
+            skips_upgrade: self.skips_upgrade,
+            faults_fired: runs.iter().map(|run| run.fired.len() as u64).sum(),
+            faults_missed: self.faults_missed(),
+            lost: percentiles(runs.iter().map(|run| run.lost), |lost| lost as f64),
+            exposed_s: percentiles(runs.iter().map(|run| run.exposed), to_seconds),
+            seconds: percentiles(runs.iter().filter_map(|run| run.duration), to_seconds),
+            maintenance_windows: self.maintenance_windows(),
+            quorum_margin: runs.iter().map(|run| run.margin).min().flatten(),
+            api_gap_s: runs.iter().map(|run| run.api_gap).max().map(to_seconds).filter(|_| !is_managed),
+            moves_per_pod: mean(runs.iter().map(|run| run.moves).sum::<u64>() as f64) / pods.max(1) as f64,
+            min_ready: self.min_ready(),
+            peak_extra_nodes: runs.iter().map(|run| run.peak_extra_nodes).max().unwrap_or_default(),
+            extra_node_hours: mean(runs.iter().map(Drawn::extra_node_hours).sum()),
+            extra_cost: runs.iter().map(Drawn::extra_cost).sum::<Option<f64>>().map(mean),
+            no_return_s: no_return.map(to_seconds).filter(|_| !is_managed),
+            risk: None,
+            final_state: self.final_state(stop)?,
+            sweep,
+            front: false,
+            mechanism: self.explanation(&by_cause, stop)?,
+            by_cause,
+            document: scenario::document(plan),
+            levels: self.cell.levels.clone(),
+            runs: runs.to_vec(),
+        })
+    }
+
+    /// Counts the seeds on which each scheduled fault did not fire during the upgrade. A fault that fires after the
+    /// upgrade in every variant is not counted, because it treats all variants equally.
+    fn faults_missed(&self) -> BTreeMap<String, u64> {
+        let mut missed = Vec::new();
+        for run in self.runs {
+            let late = run.late.iter().filter(|fault| self.fired_elsewhere.contains(fault.as_str()));
+            missed.extend(run.unfired.iter().chain(late).cloned().collect::<BTreeSet<String>>());
+        }
+        sum_by_key(missed.into_iter().map(|fault| (fault, 1)))
+    }
+
+    fn maintenance_windows(&self) -> Option<u64> {
+        let completed = || self.runs.iter().filter(|run| run.is_completed());
+        let used = sorted(completed().filter_map(|run| run.windows));
+        // Use the nearest-rank percentile, because a fractional number of windows has no meaning.
+        let rank = (used.len() as u64 * u64::from(P95.ppm())).div_ceil(1_000_000) as usize;
+        used.get(rank.saturating_sub(1)).copied().or_else(|| {
+            let window = self.variant.plan.max_duration?.as_nanos().max(1);
+            let duration = quantiles::of_integers(&sorted(completed().filter_map(|run| run.duration)), P95)?;
+            Some(duration.div_ceil(window).max(1))
+        })
+    }
+
+    fn min_ready(&self) -> Option<(String, f64)> {
+        let apps = self.variant.plan.spec.apps.iter();
+        // A run's Ready counts are ordered by workload name, so sort the replicas likewise.
+        let replicas: BTreeMap<&str, u32> = apps.map(|app| (app.name.as_str(), app.replicas)).collect_map();
+        let share = |(index, (name, replicas)): (usize, (&str, u32))| {
+            let least = self.runs.iter().filter_map(|run| run.ready.get(index)).min()?;
+            (replicas > 0).then(|| (name.to_owned(), *least as f64 / f64::from(replicas)))
+        };
+        replicas.into_iter().enumerate().filter_map(share).min_by(|one, other| one.1.total_cmp(&other.1))
+    }
+
+    fn first_seed_where(&self, keep: fn(&Drawn) -> bool) -> Option<u64> {
+        self.runs.iter().position(keep).map(|index| index as u64 + 1)
+    }
+
+    fn rerun(&self, seed: u64, trace: bool, stop: &AtomicBool) -> Result<Finished, Failed> {
+        let watch = Watch { trace, stop: Some(stop), ..Watch::default() };
+        catch_failure(seed, Vec::new, || sim::run(&self.variant.plan, seed, watch))
+    }
+
+    fn final_state(&self, stop: &AtomicBool) -> Result<Option<FinalState>, Failed> {
+        let Some(seed) = self.first_seed_where(|run| !run.is_completed()) else { return Ok(None) };
+        let outcome = self.rerun(seed, false, stop)?.outcome;
+        let pools = self.variant.plan.spec.pools.iter();
+        let untouched: BTreeSet<&String> = pools.filter(|pool| !pool.upgrade).map(|pool| &pool.name).collect();
+        let is_upgraded = |count: &NodeCount| count.pool.as_ref().is_none_or(|pool| !untouched.contains(pool));
+        Ok(Some(FinalState {
+            seed,
+            ending: Ending::of(&outcome),
+            after_s: outcome.upgrade.seconds,
+            blocker: outcome.upgrade.blocker,
+            rolled_back: outcome.upgrade.rolled_back,
+            rollback_s: outcome.upgrade.rollback_s,
+            nodes: outcome.final_nodes.into_iter().filter(is_upgraded).collect(),
+        }))
+    }
+
+    fn explanation(&self, by_cause: &BTreeMap<String, u64>, stop: &AtomicBool) -> Result<Vec<String>, Failed> {
+        let refuted = self.first_seed_where(|run| run.refuted);
+        let finished = self.rerun(refuted.unwrap_or(1), refuted.is_some(), stop)?;
+        let mut lines = Vec::new();
+        if !by_cause.is_empty() {
+            let causes = by_cause.iter().map(|(cause, lost)| (cause.as_str(), *lost as f64)).collect();
+            lines.push(format!("lost requests by cause: {}", format_shares(causes, by_cause.len())));
+        }
+        match refuted.zip(finished.outcome.reasons.first()) {
+            Some((seed, reason)) => {
+                let mut chain = explain::reason(&finished, reason).into_iter();
+                let root_and_last = [chain.next(), chain.next_back()].into_iter().flatten();
+                lines.push(format!("seed {seed}: {}", reason.message));
+                lines.extend(root_and_last.map(|line| format!("  {}", line.trim())));
+            }
+            None => lines.extend(longest_phases(&finished.outcome)),
+        }
+        Ok(lines)
+    }
+}
+
+fn sum_by_key<K: Ord>(items: impl Iterator<Item = (K, u64)>) -> BTreeMap<K, u64> {
+    let mut sums = BTreeMap::new();
+    items.for_each(|(key, count)| *sums.entry(key).or_default() += count);
+    sums
+}
+
+fn sorted(values: impl Iterator<Item = u64>) -> Vec<u64> {
+    let mut ascending: Vec<u64> = values.collect();
+    ascending.sort_unstable();
+    ascending
+}
+
+/// The median and the 5th and 95th percentiles. All are infinite if there are no values.
+fn percentiles(values: impl Iterator<Item = u64>, convert: fn(u64) -> f64) -> Spread {
+    let ascending = sorted(values);
+    let at = |share| quantiles::of_integers(&ascending, share).map_or(f64::INFINITY, convert);
+    Spread { median: at(MEDIAN), low: at(P5), high: at(P95) }
+}
+
+/// The `most` largest parts, each with its percentage of the total.
+fn format_shares(mut parts: Vec<(&str, f64)>, most: usize) -> String {
+    let total = parts.iter().map(|(_, part)| part).sum::<f64>().max(f64::MIN_POSITIVE);
+    parts.cold_sort_by(|one, other| other.1.total_cmp(&one.1));
+    let shares = parts.iter().take(most).map(|(name, part)| format!("{name} {:.0}%", part / total * 100.0));
+    shares.collect::<Vec<_>>().join(", ")
+}
+
+fn longest_phases(outcome: &Outcome) -> Option<String> {
+    let mut phases: BTreeMap<&str, f64> = BTreeMap::new();
+    for step in &outcome.upgrade.steps {
+        *phases.entry(&step.phase).or_default() += step.end_s.unwrap_or(step.start_s) - step.start_s;
+    }
+    (!phases.is_empty())
+        .then(|| format!("longest upgrade phases: {}", format_shares(Vec::from_iter(phases), MAX_LISTED_PHASES)))
+}

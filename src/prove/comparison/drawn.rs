@@ -1,0 +1,161 @@
+//! The figures of one run of a comparison, as integers, so that they survive a shard's file unchanged.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::sweep::Point;
+use crate::sim::Outcome;
+use crate::sim::outcome::{FiredFault, LIMIT, UpgradeResult, Verdict};
+
+/// How an upgrade ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Ending {
+    /// The upgrade completed.
+    Completed,
+    /// The upgrade tool gave up and restored the previous nodes.
+    RolledBack,
+    /// The upgrade tool gave up, or left nodes on the old version.
+    Failed,
+    /// The upgrade is permanently blocked.
+    Stalled,
+    /// A simulation limit was reached first.
+    Unfinished,
+}
+
+impl Ending {
+    pub(in crate::prove) fn of(outcome: &Outcome) -> Ending {
+        match outcome.upgrade.result {
+            UpgradeResult::Completed => Ending::Completed,
+            UpgradeResult::Failed if outcome.upgrade.rolled_back => Ending::RolledBack,
+            UpgradeResult::Failed => Ending::Failed,
+            UpgradeResult::Stalled => Ending::Stalled,
+            UpgradeResult::Horizon => Ending::Unfinished,
+        }
+    }
+
+    /// The name of the ending in reports.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Ending::Completed => "completed",
+            Ending::RolledBack => "rolled back",
+            Ending::Failed => "failed",
+            Ending::Stalled => "stalled",
+            Ending::Unfinished => "unfinished",
+        }
+    }
+
+    /// Whether the upgrade tool has exited.
+    pub const fn is_final(self) -> bool {
+        match self {
+            Ending::Completed | Ending::RolledBack | Ending::Failed => true,
+            Ending::Stalled | Ending::Unfinished => false,
+        }
+    }
+}
+
+/// The figures of one run of a comparison. Times are in nanoseconds.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Drawn {
+    pub(crate) refuted: bool,
+    /// Whether the run met the objectives. False for refuted and for undecided runs.
+    pub(crate) holds: bool,
+    /// The names of the violated invariants.
+    pub(crate) violated: Vec<String>,
+    pub(crate) ending: Ending,
+    pub(crate) lost: u64,
+    pub(crate) exposed: u64,
+    /// The duration of the upgrade. `None` unless it completed.
+    pub(crate) duration: Option<u64>,
+    pub(crate) windows: Option<u64>,
+    pub(crate) margin: Option<i64>,
+    pub(crate) api_gap: u64,
+    pub(crate) moves: u64,
+    /// The lowest number of Ready pods of each workload, in the order of their names.
+    pub(in crate::prove) ready: Vec<u64>,
+    pub(crate) peak_extra_nodes: u64,
+    node_hours_bits: u64,
+    cost_bits: Option<u64>,
+    /// The faults that fired during the upgrade.
+    pub(crate) fired: Vec<String>,
+    /// The scheduled faults that fired after the upgrade had ended.
+    pub(in crate::prove) late: Vec<String>,
+    /// The scheduled faults that never fired.
+    pub(in crate::prove) unfired: Vec<String>,
+    pub(in crate::prove) no_return: Option<u64>,
+    pub(in crate::prove) causes: BTreeMap<String, u64>,
+    pub(crate) digest: String,
+    pub(in crate::prove) point: Point,
+}
+
+/// Converts seconds to whole nanoseconds.
+pub(in crate::prove) fn to_nanos(seconds: f64) -> u64 {
+    (seconds * 1e9).round().max(0.0) as u64
+}
+
+/// Converts nanoseconds to seconds.
+pub(crate) fn to_seconds(nanos: u64) -> f64 {
+    nanos as f64 / 1e9
+}
+
+impl Drawn {
+    /// Extracts the figures of a run.
+    pub fn of(outcome: &Outcome) -> Drawn {
+        let (refuted, ending) = (outcome.verdict == Verdict::Refuted, Ending::of(outcome));
+        let reasons = outcome.reasons.iter().filter(|reason| refuted && reason.law != LIMIT);
+        let mut violated: Vec<String> = reasons.map(|reason| reason.law.clone()).collect();
+        violated.sort_unstable();
+        violated.dedup();
+        let faults = |keep: fn(&FiredFault) -> bool| {
+            outcome.faults_fired.iter().filter(|fired| keep(fired)).map(|fired| fired.fault.clone()).collect()
+        };
+        Drawn {
+            refuted,
+            holds: outcome.verdict == Verdict::Holds,
+            violated,
+            ending,
+            lost: outcome.requests.lost,
+            exposed: to_nanos(outcome.requests.exposed_s),
+            duration: (ending == Ending::Completed).then(|| to_nanos(outcome.upgrade.seconds)),
+            windows: outcome.upgrade.maintenance_windows,
+            margin: outcome.etcd.as_ref().map(|etcd| etcd.min_margin),
+            api_gap: to_nanos(outcome.api.longest_gap_s),
+            moves: outcome.pods.moves,
+            ready: outcome.pods.min_ready.values().copied().collect(),
+            peak_extra_nodes: outcome.peak_extra_nodes,
+            node_hours_bits: outcome.cost.extra_node_hours.to_bits(),
+            cost_bits: outcome.extra_cost.map(f64::to_bits),
+            fired: faults(|fault| fault.during_upgrade),
+            late: faults(|fault| !fault.during_upgrade && !fault.is_recurring),
+            unfired: outcome.never_struck.clone(),
+            no_return: time_to_first_control_plane_change(outcome),
+            causes: outcome.requests.by_cause.clone(),
+            digest: outcome.digest.clone(),
+            point: Point::of(outcome),
+        }
+    }
+
+    pub(crate) fn is_completed(&self) -> bool {
+        self.ending == Ending::Completed
+    }
+
+    pub(crate) fn extra_node_hours(&self) -> f64 {
+        f64::from_bits(self.node_hours_bits)
+    }
+
+    /// The price of the extra node-hours, if a node pool has a price.
+    pub(crate) fn extra_cost(&self) -> Option<f64> {
+        self.cost_bits.map(f64::from_bits)
+    }
+}
+
+/// The time from the first upgrade step until the first control-plane node starts to change.
+fn time_to_first_control_plane_change(outcome: &Outcome) -> Option<u64> {
+    let steps = &outcome.upgrade.steps;
+    let start = steps.first().map(|step| step.start_s)?;
+    let is_control_plane = |unit: &str| unit == "masters" || unit.starts_with("master-");
+    let first = steps.iter().find(|step| is_control_plane(&step.unit) && step.phase == "transition")?;
+    Some(to_nanos(first.start_s - start))
+}

@@ -1,0 +1,265 @@
+//! Ranks the variants of a comparison, and decides whether the first one is a winner.
+//!
+//! Every ranking has a first row, even if only by chance. That row beats another only if, on the same seeds, it is
+//! significantly better in one criterion and no worse in any more important one.
+//!
+//! To add a criterion, add a [`Figure`], put it into `RANKING_CRITERIA`, and give it a `RunMetric`.
+
+use std::cmp::Ordering;
+
+use serde::Serialize;
+
+use super::compare::{Pair, Row, VariantRisk};
+use super::drawn::{Drawn, to_nanos};
+use crate::base::ColdSort;
+use crate::prove::assess::risk::Chance;
+use crate::prove::probability;
+use crate::statistics::{holm, paired};
+
+/// A figure in which variants can differ.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Figure {
+    /// The number of seeds on which the objectives are not met.
+    Refuted,
+    /// The number of seeds on which the upgrade completed.
+    Completed,
+    /// Time at risk, in seconds.
+    Exposure,
+    /// Duration of a completed upgrade, in seconds.
+    Length,
+    /// Node-hours above the cluster's normal size.
+    ExtraNodeHours,
+    /// The chance per upgrade that one fault causes avoidable harm (a flaw).
+    FlawChance,
+    /// The chance per upgrade that one fault causes unavoidable harm (a residual risk).
+    ResidualChance,
+}
+
+/// The ranking criteria, most important first.
+const RANKING_CRITERIA: [Figure; 6] =
+    [Figure::Refuted, Figure::Completed, Figure::Exposure, Figure::FlawChance, Figure::ResidualChance, Figure::Length];
+/// The figures that are reported for tied variants if they differ significantly.
+const TRADE_OFFS: [Figure; 3] = [Figure::Exposure, Figure::Length, Figure::ExtraNodeHours];
+
+/// The difference between two variants in one figure on the same seeds: the second's minus the first's.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct Difference {
+    /// The figure that is compared.
+    pub figure: Figure,
+    /// Confidence interval of the median difference. `None` if there are too few seeds, or if the figure counts seeds.
+    pub interval: Option<(f64, f64)>,
+    /// For a chance, the range of its difference that the confidence intervals of both variants allow. `None` for other
+    /// figures, or if a variant's risk was not measured.
+    #[serde(skip_serializing_if = "Option::is_none", serialize_with = "probability::optional_interval")]
+    pub chance_interval: Option<[f64; 2]>,
+}
+
+impl Difference {
+    /// Whether the second variant's amount or chance is higher beyond doubt.
+    fn is_positive(&self) -> bool {
+        self.interval.is_some_and(|(low, _)| low > 0.0) || self.chance_interval.is_some_and(|[low, _]| low > 0.0)
+    }
+}
+
+/// A variant that is not significantly worse than the top-ranked variant.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct Tie {
+    /// The variant's name.
+    pub name: String,
+    /// The criterion that ranks the variant behind the top-ranked variant, possibly by chance. `None` if all criteria
+    /// are equal.
+    pub ranked_by: Option<Difference>,
+    /// The figures that do differ significantly.
+    pub differs: Vec<Difference>,
+}
+
+/// Why the first variant in the ranking is not a winner.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum NoWinner {
+    /// A scheduled fault did not fire during the variant's upgrade.
+    FaultMissed,
+    /// The variant never completes the upgrade.
+    NotCompleted,
+    /// No variant meets the objectives on every seed.
+    ObjectivesNotMet,
+    /// The variant is not significantly better than every other variant.
+    Tie,
+    /// The risk under one fault was requested, but could not be measured for a variant that is safe without faults.
+    RiskNotMeasured,
+}
+
+/// How the top-ranked variant compares with the other variants.
+#[derive(Default)]
+pub(in crate::prove) struct Ranking {
+    pub(in crate::prove) pairs: Vec<Pair>,
+    pub(in crate::prove) ties: Vec<Tie>,
+    pub(in crate::prove) lead: Option<Difference>,
+    pub(in crate::prove) no_winner: Option<NoWinner>,
+}
+
+/// How to read a ranking figure from a single run.
+enum RunMetric {
+    /// Whether the run succeeded. Compared with the McNemar test.
+    Success(fn(&Row, &Drawn) -> bool),
+    /// An amount in billionths, of which less is better. Compared by the median difference where both runs have a
+    /// value.
+    Amount(fn(&Drawn) -> Option<u64>),
+    /// Not a figure of a run, but a chance from the variant's proof. `None` if the proof found no such harm.
+    Chance(fn(&VariantRisk) -> Option<Chance>),
+}
+
+impl Figure {
+    fn run_metric(self) -> RunMetric {
+        match self {
+            Figure::Refuted => RunMetric::Success(|_, run| run.holds),
+            Figure::Completed => RunMetric::Success(|row, run| run.is_completed() && !row.skips_upgrade),
+            Figure::Exposure => RunMetric::Amount(|run| Some(run.exposed)),
+            Figure::Length => RunMetric::Amount(|run| run.duration),
+            Figure::ExtraNodeHours => {
+                RunMetric::Amount(|run| run.ending.is_final().then(|| to_nanos(run.extra_node_hours())))
+            }
+            Figure::FlawChance => RunMetric::Chance(|risk| risk.flaw_total),
+            Figure::ResidualChance => RunMetric::Chance(|risk| risk.residual_total),
+        }
+    }
+
+    /// Compares two variants on this figure. Returns `Less` if `one` is better.
+    fn compare_rows(self, one: &Row, other: &Row) -> Ordering {
+        let by = |figure: fn(&Row) -> f64| figure(one).total_cmp(&figure(other));
+        match self {
+            Figure::Refuted => other.holds.cmp(&one.holds),
+            Figure::Completed => other.upgraded_seeds().cmp(&one.upgraded_seeds()),
+            Figure::Exposure => by(|row| row.exposed_s.median).then(by(|row| row.exposed_s.high)),
+            Figure::Length => by(|row| row.seconds.median),
+            Figure::ExtraNodeHours => by(|row| row.extra_node_hours),
+            Figure::FlawChance => by(|row| chance_rank(row, |risk| risk.flaw_total)),
+            Figure::ResidualChance => by(|row| chance_rank(row, |risk| risk.residual_total)),
+        }
+    }
+
+    fn difference(self, first: &Row, second: &Row, confidence: f64) -> Difference {
+        let unknown = Difference { figure: self, interval: None, chance_interval: None };
+        let amount = match self.run_metric() {
+            RunMetric::Success(_) => return unknown,
+            RunMetric::Chance(of) => {
+                let chances = first.risk.as_ref().map(of).zip(second.risk.as_ref().map(of));
+                return Difference { chance_interval: chances.map(|(one, other)| chance_range(one, other)), ..unknown };
+            }
+            RunMetric::Amount(amount) => amount,
+        };
+        let both = first.runs.iter().zip(&second.runs);
+        let differences: Vec<i64> =
+            both.filter_map(|(one, other)| Some(amount(other)? as i64 - amount(one)? as i64)).collect();
+        let interval = paired::median_interval(&differences, confidence);
+        Difference { interval: interval.map(|(low, high)| (low as f64 / 1e9, high as f64 / 1e9)), ..unknown }
+    }
+}
+
+/// A sort key by chance of harm: variants without the harm that `of` selects come first, and variants whose risk was
+/// not measured come last.
+fn chance_rank(row: &Row, of: fn(&VariantRisk) -> Option<Chance>) -> f64 {
+    row.risk.as_ref().map_or(f64::INFINITY, |risk| of(risk).map_or(-1.0, |it| it.chance))
+}
+
+/// The range of `second - first`. A chance is `None` if the proof found no such harm.
+fn chance_range(first: Option<Chance>, second: Option<Chance>) -> [f64; 2] {
+    // If no sampled fault caused the harm, the chance's interval starts at zero, but its estimate is a known lower
+    // limit.
+    let range = |chance: Option<Chance>| match chance.map(|it| (it.chance, it.chance_interval)) {
+        None => [0.0; 2],
+        Some((at_least, [0.0, high])) => [at_least, high],
+        Some((_, interval)) => interval,
+    };
+    let ([first_low, first_high], [second_low, second_high]) = (range(first), range(second));
+    [second_low - first_high, second_high - first_low]
+}
+
+/// The first criterion in which two variants differ.
+fn deciding_criterion(one: &Row, other: &Row) -> Option<Figure> {
+    RANKING_CRITERIA.into_iter().find(|figure| figure.compare_rows(one, other).is_ne())
+}
+
+/// Sorts the rows, best first, and compares the first row with each other row.
+pub(in crate::prove) fn rank(rows: &mut [Row], confidence: f64, needs_risks: bool) -> Ranking {
+    // Cost and names break exact ties, so that the order of the input does not matter.
+    rows.cold_sort_by(|one, other| {
+        let figure = deciding_criterion(one, other).unwrap_or(Figure::ExtraNodeHours);
+        figure.compare_rows(one, other).then_with(|| one.name.cmp(&other.name))
+    });
+    mark_pareto_front(rows);
+    let Some((first, others)) = rows.split_first() else { return Ranking::default() };
+    let p_values_of = |figure: Figure| match figure.run_metric() {
+        RunMetric::Success(succeeds) => p_values(rows, succeeds),
+        RunMetric::Amount(_) | RunMetric::Chance(_) => Vec::new(),
+    };
+    let p_by_criterion = RANKING_CRITERIA.map(|figure| (figure, p_values_of(figure)));
+    let is_refuted: fn(&Row, &Drawn) -> bool = |_, run| run.refuted;
+    let mut ranking = Ranking::default();
+    for ((index, other), p) in others.iter().enumerate().zip(p_values(rows, is_refuted)) {
+        let difference = |figure: Figure| figure.difference(first, other, confidence);
+        let is_significant = |lead: &Difference| {
+            let p = p_by_criterion.iter().find(|(figure, _)| *figure == lead.figure).and_then(|(_, p)| p.get(index));
+            p.map_or(lead.is_positive(), |p| *p <= 1.0 - confidence)
+        };
+        let ranked_by = deciding_criterion(first, other).map(difference);
+        let no_worse = RANKING_CRITERIA.into_iter().take_while(|figure| figure.compare_rows(first, other).is_le());
+        let beaten_by =
+            no_worse.filter(|figure| figure.compare_rows(first, other).is_lt()).map(difference).find(is_significant);
+        if index == 0 {
+            let counts_seeds = |it: &Difference| matches!(it.figure.run_metric(), RunMetric::Success(_));
+            ranking.lead = ranked_by.filter(counts_seeds).or(beaten_by).or(ranked_by);
+        }
+        if beaten_by.is_none() {
+            let excludes_zero = |it: &Difference| it.interval.is_some_and(|(low, high)| low > 0.0 || high < 0.0);
+            let differs = TRADE_OFFS.into_iter().map(difference).filter(excludes_zero).collect();
+            ranking.ties.push(Tie { name: other.name.clone(), ranked_by, differs });
+        }
+        ranking.pairs.push(Pair {
+            first: first.name.clone(),
+            second: other.name.clone(),
+            only: discordant_seeds(first, other, is_refuted),
+            p,
+            exposed_s: difference(Figure::Exposure).interval,
+            seconds: difference(Figure::Length).interval,
+        });
+    }
+    let obstacles = [
+        (NoWinner::FaultMissed, !first.faults_missed.is_empty()),
+        (NoWinner::NotCompleted, first.upgraded_seeds() == 0),
+        (NoWinner::ObjectivesNotMet, !first.always_holds()),
+        (NoWinner::RiskNotMeasured, needs_risks && rows.iter().any(|row| row.always_holds() && row.risk.is_none())),
+        (NoWinner::Tie, !ranking.ties.is_empty()),
+    ];
+    ranking.no_winner = obstacles.into_iter().find_map(|(obstacle, applies)| applies.then_some(obstacle));
+    ranking
+}
+
+fn mark_pareto_front(rows: &mut [Row]) {
+    let point = |row: &Row| (row.upgraded_seeds() > 0).then_some((row.exposed_s.median, row.seconds.median));
+    let points: Vec<(f64, f64)> = rows.iter().filter_map(point).collect();
+    for row in rows {
+        let is_beaten = |own: (f64, f64)| points.iter().any(|it| it.0 <= own.0 && it.1 <= own.1 && *it != own);
+        row.front = point(row).is_some_and(|own| !is_beaten(own));
+    }
+}
+
+/// The number of seeds on which `test` is true for the first variant only, and for the second variant only.
+fn discordant_seeds(first: &Row, second: &Row, test: fn(&Row, &Drawn) -> bool) -> (u64, u64) {
+    let results = first.runs.iter().zip(&second.runs).map(|(one, other)| (test(first, one), test(second, other)));
+    results
+        .fold((0, 0), |counts, (one, other)| (counts.0 + u64::from(one && !other), counts.1 + u64::from(other && !one)))
+}
+
+/// McNemar p-values of all pairs of rows, Holm-corrected. The p-values of the first row against each other row come
+/// first.
+fn p_values(rows: &[Row], test: fn(&Row, &Drawn) -> bool) -> Vec<f64> {
+    let pairs = (0..rows.len()).flat_map(|one| (one + 1..rows.len()).map(move |other| (one, other)));
+    let splits = pairs.map(|(one, other)| discordant_seeds(&rows[one], &rows[other], test));
+    holm::adjusted(&splits.map(|(one, other)| paired::mcnemar(one, other).two_sided()).collect::<Vec<_>>())
+}

@@ -1,0 +1,105 @@
+//! Histograms of the results of many runs, for charts of their distributions.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::sim::Outcome;
+use crate::sim::outcome::UpgradeResult;
+
+/// Runs counted by value, so that the size does not grow with the number of runs.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Sweep {
+    /// Runs by the number of lost requests, rounded down to three significant digits.
+    pub lost: BTreeMap<u64, u64>,
+    /// Runs whose upgrade completed, by its duration in whole seconds, rounded up.
+    pub seconds: BTreeMap<u64, u64>,
+    /// Runs that lost a request, by the time of the first loss in whole seconds, rounded up.
+    pub first_lost: BTreeMap<u64, u64>,
+}
+
+/// One run's contribution to a [`Sweep`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Point {
+    lost: u64,
+    seconds: Option<u64>,
+    first_lost: Option<u64>,
+}
+
+impl Point {
+    /// Extracts the values of a run.
+    pub fn of(outcome: &Outcome) -> Point {
+        let whole = |seconds: f64| libm::ceil(seconds.max(0.0)) as u64;
+        let completed = outcome.upgrade.result == UpgradeResult::Completed;
+        Point {
+            lost: to_three_significant_digits(outcome.requests.lost),
+            seconds: completed.then(|| whole(outcome.upgrade.seconds)),
+            first_lost: outcome.requests.first_lost_s.map(whole),
+        }
+    }
+
+    /// Drops the duration, for a run that was cut short before its upgrade ended.
+    pub(in crate::prove) fn without_duration(self) -> Point {
+        Point { seconds: None, ..self }
+    }
+}
+
+fn to_three_significant_digits(value: u64) -> u64 {
+    let mut scale = 1;
+    while value / scale > 999 {
+        scale *= 10;
+    }
+    value / scale * scale
+}
+
+impl Sweep {
+    /// Counts a run.
+    pub fn add(&mut self, point: Point) {
+        *self.lost.entry(point.lost).or_default() += 1;
+        for (counts, value) in [(&mut self.seconds, point.seconds), (&mut self.first_lost, point.first_lost)] {
+            if let Some(value) = value {
+                *counts.entry(value).or_default() += 1;
+            }
+        }
+    }
+    /// Adds the counts of another sweep.
+    pub fn add_sweep(&mut self, other: &Sweep) {
+        let mine = [&mut self.lost, &mut self.seconds, &mut self.first_lost];
+        for (mine, theirs) in mine.into_iter().zip([&other.lost, &other.seconds, &other.first_lost]) {
+            for (value, count) in theirs {
+                let sum = mine.entry(*value).or_default();
+                // The counts may come from an edited file.
+                *sum = sum.saturating_add(*count);
+            }
+        }
+    }
+    /// The number of runs.
+    pub fn runs(&self) -> u64 {
+        self.lost.values().fold(0, |sum, count| sum.saturating_add(*count))
+    }
+    /// The number of runs that lost a request.
+    pub fn losing(&self) -> u64 {
+        self.runs().saturating_sub(self.lost.get(&0).copied().unwrap_or_default())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn merged_sweeps_equal_one_sweep_of_all_runs() {
+        let point = |lost, first_lost| Point { lost: to_three_significant_digits(lost), seconds: Some(60), first_lost };
+        let points = [point(0, None), point(7, Some(12)), point(123_456, Some(12)), point(0, None)];
+        let mut all = Sweep::default();
+        points.iter().for_each(|point| all.add(*point));
+        assert_eq!((all.runs(), all.losing()), (4, 2));
+        assert_eq!(all.lost, BTreeMap::from([(0, 2), (7, 1), (123_000, 1)]));
+        assert_eq!((&all.seconds, &all.first_lost), (&BTreeMap::from([(60, 4)]), &BTreeMap::from([(12, 2)])));
+        let (mut first, mut second) = (Sweep::default(), Sweep::default());
+        points[..1].iter().for_each(|point| first.add(*point));
+        points[1..].iter().for_each(|point| second.add(*point));
+        first.add_sweep(&second);
+        assert_eq!(first, all);
+    }
+}

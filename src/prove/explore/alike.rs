@@ -1,0 +1,243 @@
+//! Equivalence classes of fault injections: the same fault kind, on targets in the same state, at similar points of the
+//! upgrade. A few representatives are run for each class.
+//!
+//! Equivalence is a heuristic, because similar nodes still have independent random timings. A uniform sample of all
+//! injections is therefore run to the end as a cross-check, and the report shows its result.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::instants::Beside;
+use super::placement::Aimed;
+use crate::base::{Id, IdVec, Name};
+use crate::engine::Draws;
+use crate::fault::{PlanUnit, Target};
+use crate::sim::scene::{Scene, Situation, likeness};
+use crate::sim::{Begun, Simulation};
+use crate::world::ids::AppId;
+use crate::world::messages::fact::StepPhase;
+use crate::world::spec::Spec;
+
+/// Approximate number of injections that are run to the end as a cross-check, regardless of their equivalence class.
+const CROSS_CHECK_SAMPLE_SIZE: u64 = 64;
+/// If there are at most this many injections, all are run, which takes only seconds.
+const MAX_EXHAUSTIVE_INJECTIONS: u64 = 40_000;
+
+/// Which fault injections are simulated, and for how long.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reach {
+    /// Run representatives of each equivalence class until the cluster recovers, and a random sample to the end.
+    Classes,
+    /// Run every fault injection to the end of the upgrade.
+    Every,
+}
+
+/// Options for how a proof searches: coverage, early termination and sharding.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Manner {
+    /// Which fault injections are simulated.
+    pub reach: Reach,
+    /// Whether to stop after the first batch that refutes the plan, and report that run without minimizing it.
+    pub fail_fast: bool,
+    /// The shard of batches to run. Other batches are treated as passing, so the result is not a proof: it only fills a
+    /// journal for the merge.
+    pub part: Option<Part>,
+}
+
+/// One of several equal shards of a search.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Part {
+    /// The shard's number, starting at 1.
+    pub number: u32,
+    /// The total number of shards.
+    pub of: u32,
+}
+
+impl Part {
+    /// Whether a batch belongs to this shard. Decided by the hash of its name, so that all processes agree.
+    pub(in crate::prove) fn contains_batch(self, batch: &str) -> bool {
+        self.contains_index(Name::new(batch).0)
+    }
+
+    /// Whether a seed of a comparison belongs to this shard. Seeds are assigned round-robin to balance the load.
+    pub(in crate::prove) fn contains_seed(self, seed: u64) -> bool {
+        self.contains_index(seed.saturating_sub(1))
+    }
+
+    fn contains_index(self, number: u64) -> bool {
+        number % u64::from(self.of.max(1)) == u64::from(self.number.saturating_sub(1))
+    }
+}
+
+impl Default for Manner {
+    fn default() -> Manner {
+        Manner { reach: Reach::Classes, fail_fast: false, part: None }
+    }
+}
+
+/// Whether and how one fault injection is simulated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::prove) enum Selection {
+    /// Simulated as a representative of its equivalence class.
+    Stands,
+    /// Simulated to the end of the upgrade, to cross-check the shortcuts.
+    Checks,
+    /// Skipped, because an equivalent injection is simulated.
+    Alike,
+}
+
+/// A point in the fault-free run at which faults are injected.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::prove) struct InjectionPoint<'a> {
+    /// The upgrade phase that the point belongs to, if any.
+    pub(in crate::prove) begun: Option<&'a Begun>,
+    /// The position within the phase: 0 for the start, 1 for the middle, 2 for the end.
+    pub(in crate::prove) part: usize,
+    /// The leader or endpoint change that the point is next to, if any.
+    pub(in crate::prove) beside: Option<&'a Beside>,
+}
+
+/// The properties that equivalent injection points share.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct PointClass {
+    phase: Option<StepPhase>,
+    group: Option<NodeGroupKey>,
+    /// Number of nodes in the node group that the upgrade has not touched yet.
+    ahead: u32,
+    part: usize,
+    /// Whether the point is next to an etcd leader change, a lease acquisition or an endpoint change, and whether it
+    /// comes after that change.
+    changes: [bool; 4],
+}
+
+/// The node group that an upgrade phase belongs to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum NodeGroupKey {
+    Masters,
+    Pool(usize),
+    /// The cluster as a whole, or a surge node.
+    Other,
+}
+
+/// Counts the injections seen in each equivalence class, and decides which ones to simulate.
+pub(in crate::prove) struct EquivalenceClasses {
+    reach: Reach,
+    likeness: IdVec<AppId, u32>,
+    /// The kind index and target index of each fault.
+    aimed: Vec<(usize, usize)>,
+    targets: Vec<Target>,
+    situations: BTreeMap<Situation, u32>,
+    sorts: BTreeMap<PointClass, u32>,
+    kinds: usize,
+    /// Injections seen per class. Indexed by class of injection point, then by target state, whether the target's
+    /// workload has an endpoint change, and fault kind.
+    met: Vec<Vec<u32>>,
+    /// The indices of the remaining injections in the cross-check sample, in descending order.
+    drawn: Vec<u64>,
+    /// Number of injections seen so far. `of` is the expected total.
+    seen: u64,
+    of: u64,
+}
+
+impl EquivalenceClasses {
+    /// Creates empty classes for the faults in `aimed`, of which `of` injections are expected in total.
+    pub(in crate::prove) fn new(reach: Reach, aimed: &[Aimed], spec: &Spec, seed: u64, of: u64) -> EquivalenceClasses {
+        let (mut kinds, mut targets) = (Vec::new(), Vec::new());
+        let places = aimed
+            .iter()
+            .map(|one| (index_or_push(&mut kinds, one.kind.entry.name), index_or_push(&mut targets, one.target)));
+        let aimed = places.collect();
+        let mut draw = Draws::new(seed, 1).at(0, Name::new("a check of alike faults"), 0);
+        let drawn: BTreeSet<u64> = (0..CROSS_CHECK_SAMPLE_SIZE).map(|_| draw.below(of)).collect();
+        EquivalenceClasses {
+            reach,
+            likeness: likeness(spec),
+            aimed,
+            targets,
+            situations: BTreeMap::new(),
+            sorts: BTreeMap::new(),
+            kinds: kinds.len(),
+            met: Vec::new(),
+            drawn: drawn.into_iter().rev().collect(),
+            seen: 0,
+            of,
+        }
+    }
+
+    /// Decides for each of these injection points and each fault whether to simulate it, given the current state of
+    /// `run`.
+    pub(in crate::prove) fn select(&mut self, run: &Simulation, moments: &[InjectionPoint<'_>]) -> Vec<Vec<Selection>> {
+        if self.reach == Reach::Every || moments.is_empty() {
+            return vec![vec![Selection::Stands; self.aimed.len()]; moments.len()];
+        }
+        let scene = run.scene(&self.likeness);
+        let situations = &mut self.situations;
+        let standing: Vec<u32> = self.targets.iter().map(|target| intern(situations, scene.of(*target))).collect();
+        let mut all = Vec::new();
+        for moment in moments {
+            let sort = intern(&mut self.sorts, point_class(moment, &scene));
+            let changing: Vec<AppId> = moment.beside.iter().flat_map(|beside| scene.apps_of(&beside.pods)).collect();
+            let class = |(target, situation): (&Target, &u32)| {
+                (*situation as usize * 2 + usize::from(targets_any_of(*target, &changing))) * self.kinds
+            };
+            let classes: Vec<usize> = self.targets.iter().zip(&standing).map(class).collect();
+            self.met.resize(self.sorts.len(), Vec::new());
+            let met = &mut self.met[sort as usize];
+            met.resize(self.situations.len() * 2 * self.kinds, 0);
+            let mut lots = Vec::with_capacity(self.aimed.len());
+            for (kind, target) in &self.aimed {
+                let is_drawn = self.drawn.pop_if(|next| *next == self.seen).is_some();
+                self.seen += 1;
+                let met = &mut met[classes[*target] + kind];
+                *met += 1;
+                lots.push(match is_drawn {
+                    true => Selection::Checks,
+                    false if self.of <= MAX_EXHAUSTIVE_INJECTIONS || is_representative(*met) => Selection::Stands,
+                    false => Selection::Alike,
+                });
+            }
+            all.push(lots);
+        }
+        all
+    }
+}
+
+fn point_class(moment: &InjectionPoint<'_>, scene: &Scene<'_>) -> PointClass {
+    let group = |begun: &Begun| match begun.unit {
+        Some(PlanUnit::Master(_) | PlanUnit::Masters) => (NodeGroupKey::Masters, scene.ahead(None)),
+        Some(PlanUnit::Machine { pool, .. } | PlanUnit::Pool(pool)) => {
+            (NodeGroupKey::Pool(pool.index()), scene.ahead(Some(pool)))
+        }
+        Some(PlanUnit::Cluster) | None => (NodeGroupKey::Other, 0),
+    };
+    let (group, ahead) = moment.begun.map(group).unzip();
+    let changes =
+        moment.beside.map_or([false; 4], |beside| [beside.leader, beside.lease, !beside.pods.is_empty(), beside.after]);
+    let phase = moment.begun.map(|begun| begun.phase);
+    PointClass { phase, group, ahead: ahead.unwrap_or_default(), part: moment.part, changes }
+}
+
+/// Whether the target is one of these workloads or one of their pods.
+fn targets_any_of(target: Target, apps: &[AppId]) -> bool {
+    match target {
+        Target::Pod { app, .. } | Target::App(app) => apps.contains(&app),
+        _ => false,
+    }
+}
+
+/// Whether the `met`-th member of an equivalence class of fault injections is simulated: the 1st, 4th, 16th and so on,
+/// because random timings still differ within a class.
+fn is_representative(met: u32) -> bool {
+    met.is_power_of_two() && met.trailing_zeros().is_multiple_of(2)
+}
+
+fn index_or_push<T: PartialEq>(known: &mut Vec<T>, one: T) -> usize {
+    known.iter().position(|other| *other == one).unwrap_or_else(|| {
+        known.push(one);
+        known.len() - 1
+    })
+}
+
+fn intern<T: Ord>(known: &mut BTreeMap<T, u32>, one: T) -> u32 {
+    let next = known.len() as u32;
+    *known.entry(one).or_insert(next)
+}

@@ -1,0 +1,32 @@
+//! Orders fault kinds for `--fail-fast`: the kinds that most often refute a plan are injected first, over the whole
+//! upgrade.
+//!
+//! Classes of injection points differ far less than kinds do (3% to 9% of their runs refute). Injection points stay in
+//! time order, so that one fault-free run serves every point.
+
+use crate::fault::FaultEntry;
+use crate::fault::catalog::MOST_DAMAGING;
+
+/// The fault kinds to inject in one pass over the injection points.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum FaultPass {
+    All,
+    Worst,
+    Others,
+}
+
+impl FaultPass {
+    /// The passes of a search. Together they cover every fault kind once.
+    pub(crate) const fn for_search(fail_fast: bool) -> &'static [FaultPass] {
+        if fail_fast { &[FaultPass::Worst, FaultPass::Others] } else { &[FaultPass::All] }
+    }
+
+    pub(crate) fn includes(self, kind: &FaultEntry) -> bool {
+        let is_worst = MOST_DAMAGING.iter().any(|worst| worst.entry.name == kind.entry.name);
+        match self {
+            FaultPass::All => true,
+            FaultPass::Worst => is_worst,
+            FaultPass::Others => !is_worst,
+        }
+    }
+}

@@ -1,0 +1,293 @@
+//! Pauses the fault-free run at each injection point, and forks it once for each fault to inject there.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use super::alike::{EquivalenceClasses, InjectionPoint, Reach, Selection};
+use super::fault_order::FaultPass;
+use super::instants::{CHANGE_OFFSET, Instants};
+use super::placement::Aimed;
+use crate::base::{Span, Time};
+use crate::fault::{FaultSpec, Trigger};
+use crate::observe::handovers::HandoverKind;
+use crate::prove::assess::classify::Classifier;
+use crate::prove::comparison::drawn::to_nanos;
+use crate::prove::stored::batch::{Failed, catch_failure};
+use crate::scenario::Scenario;
+use crate::sim::{self, Begun, Calm, Granularity, Held, Outcome, Simulation, Watch};
+use crate::world::messages::fact::StepPhase;
+
+/// The most forks in a batch. Each keeps a copy of the simulation in memory.
+const MAX_FORKS_PER_BATCH: usize = 48;
+/// The most fault injections that are enumerated exhaustively. Beyond that, only every n-th injection point is used,
+/// and the report says so.
+pub const WHOLE: u64 = 400_000;
+/// The most fault injections that are enumerated when equivalence classes reduce the number of runs.
+const MAX_CLASSIFIED_INJECTIONS: u64 = 100_000_000;
+
+/// The inputs that all single-fault runs share.
+pub(crate) struct SingleFaultContext<'a> {
+    /// The scenario, with the objective for one fault.
+    pub(crate) plan: &'a Scenario,
+    pub(crate) classifier: &'a Classifier,
+    pub(crate) seed: u64,
+    pub(crate) aimed: &'a [Aimed],
+    /// The full specification of each fault in `aimed`, cached because its default settings are parsed from text.
+    faults: Vec<FaultSpec>,
+    pub(crate) instants: Instants,
+    /// The periods of the fault-free run in which a fault is most likely to matter, by label.
+    pub(crate) activities: Vec<(&'static str, Vec<(Time, Time)>)>,
+    /// The stride: only every n-th injection point is used.
+    pub(crate) every: u64,
+    /// The fault-free reference run, if runs may stop early once they have recovered.
+    pub(crate) calm: Option<Calm>,
+}
+
+impl<'a> SingleFaultContext<'a> {
+    /// Runs the scenario without faults to find its injection points.
+    pub(crate) fn from_fault_free_run(
+        (plan, classifier): (&'a Scenario, &'a Classifier),
+        seed: u64,
+        (aimed, reach): (&'a [Aimed], Reach),
+        stop: &AtomicBool,
+    ) -> Result<SingleFaultContext<'a>, Failed> {
+        let watch = Watch { stop: Some(stop), ..Watch::default() };
+        let ran = catch_failure(seed, Vec::new, || sim::run(plan, seed, Watch { trace: true, ..watch }))?;
+        let activities = critical_periods(&ran.outcome);
+        let instants = ran.trace.map(|trace| Instants::of(&ran.outcome, &trace)).unwrap_or_default();
+        let all = instants.count() * aimed.len() as u64;
+        let grain = if all > WHOLE { Granularity::Apps } else { Granularity::Machines };
+        let (most, calm) = match reach {
+            Reach::Every => (WHOLE, None),
+            Reach::Classes => (
+                MAX_CLASSIFIED_INJECTIONS,
+                catch_failure(seed, Vec::new, || Calm::with_granularity(plan, seed, grain, watch))?,
+            ),
+        };
+        let faults = aimed.iter().map(|one| one.when(Trigger::At(Time::ZERO))).collect();
+        Ok(SingleFaultContext {
+            plan,
+            classifier,
+            seed,
+            aimed,
+            faults,
+            instants,
+            activities,
+            every: all.div_ceil(most).max(1),
+            calm,
+        })
+    }
+
+    pub(crate) fn fault_spec(&self, placed: &Injection) -> FaultSpec {
+        FaultSpec { trigger: placed.1, ..self.faults[placed.0].clone() }
+    }
+
+    /// The approximate number of fault injections that will be enumerated.
+    pub(crate) fn injection_count(&self) -> u64 {
+        self.instants.count() / self.every * self.aimed.len() as u64
+    }
+}
+
+fn critical_periods(outcome: &Outcome) -> Vec<(&'static str, Vec<(Time, Time)>)> {
+    let handovers = |kind| {
+        let all = outcome.impact.handovers.iter().filter(|handover| handover.kind == kind);
+        all.map(|handover| (handover.from, handover.to)).collect()
+    };
+    let time = |seconds| Time::from_nanos(to_nanos(seconds));
+    let drains = outcome.upgrade.steps.iter().filter(|step| step.phase == StepPhase::Draining.name());
+    vec![
+        ("API server restarts", handovers(HandoverKind::ApiReconnection)),
+        ("leader failovers", handovers(HandoverKind::LeaderFailover)),
+        ("drains", drains.map(|step| (time(step.start_s), time(step.end_s.unwrap_or(outcome.sim_seconds)))).collect()),
+    ]
+}
+
+/// One fault injection: the index of the fault and its trigger.
+pub(crate) struct Injection(usize, Trigger);
+
+/// A copy of the fault-free run, paused just before an injection point, and the faults to inject there.
+pub(crate) struct Fork {
+    held: Simulation,
+    /// The index of the first injection point at this fork.
+    moment: u64,
+    pub(crate) at: Time,
+    /// The number of scheduled events at the time when a scenario with this fault would schedule it. This preserves the
+    /// order of simultaneous events.
+    armed: u64,
+    /// The injections that represent their equivalence classes.
+    standing: Vec<Injection>,
+    /// The injections that were sampled to cross-check early stopping and the skipping of equivalent injections.
+    sample: Vec<Injection>,
+}
+
+/// A fork and one of the faults to inject into it.
+pub(crate) type ForkInjection<'f> = (&'f Fork, &'f Injection);
+
+impl Fork {
+    pub(crate) fn representatives(&self) -> impl Iterator<Item = ForkInjection<'_>> {
+        self.standing.iter().map(move |placed| (self, placed))
+    }
+
+    pub(crate) fn cross_checks(&self) -> impl Iterator<Item = ForkInjection<'_>> {
+        self.sample.iter().map(move |placed| (self, placed))
+    }
+
+    /// A key that identifies the resulting run. Phases that start together give several triggers for the same run.
+    pub(crate) const fn run_key(&self, placed: &Injection) -> (u64, usize) {
+        (self.moment, placed.0)
+    }
+
+    /// Clones the paused run and adds this fault.
+    pub(crate) fn with_fault(&self, fault: &FaultSpec) -> Simulation {
+        let mut run = self.held.clone();
+        run.add_backdated_fault(self.armed, fault.clone(), self.at);
+        run
+    }
+}
+
+/// An injection point that the fault-free run has yet to reach.
+#[derive(Clone, Copy)]
+enum PendingPoint {
+    /// Just before or after a leader or endpoint change, given by its index.
+    Change(usize),
+    /// The start, middle or end of a phase.
+    Phase { begun: Begun, part: usize },
+}
+
+/// Advances the fault-free run and yields its forks in batches.
+pub(crate) struct ForkGenerator<'a> {
+    ground: &'a SingleFaultContext<'a>,
+    classes: EquivalenceClasses,
+    /// For each fault, whether it is injected in this pass.
+    taken: Vec<bool>,
+    run: Simulation,
+    /// The known future injection points, by time and then by scheduling order.
+    due: BTreeMap<(Time, u64), Vec<PendingPoint>>,
+    /// The number of scheduled events at the start of the run, when faults with a fixed time are scheduled.
+    at_start: u64,
+    moment: u64,
+    /// Number of injections enumerated so far. `left_out` counts those skipped as equivalent.
+    pub(crate) placed: u64,
+    pub(crate) left_out: u64,
+}
+
+impl<'a> ForkGenerator<'a> {
+    pub(crate) fn new(
+        ground: &'a SingleFaultContext<'a>,
+        reach: Reach,
+        round: FaultPass,
+    ) -> Result<ForkGenerator<'a>, Failed> {
+        let mut run = catch_failure(ground.seed, Vec::new, || Simulation::new(ground.plan, ground.seed, false))?;
+        let classes =
+            EquivalenceClasses::new(reach, ground.aimed, &ground.plan.spec, ground.seed, ground.injection_count());
+        let at_start = run.scheduled_events();
+        let changes = ground.instants.changes.iter().enumerate();
+        let due = changes.map(|(place, at)| ((*at, at_start), vec![PendingPoint::Change(place)])).collect();
+        let taken = ground.aimed.iter().map(|aimed| round.includes(aimed.kind)).collect();
+        Ok(ForkGenerator { ground, classes, taken, run, due, at_start, moment: 0, placed: 0, left_out: 0 })
+    }
+
+    /// The next forks, until they hold `size` representative injections or the search is cancelled. `None` when there
+    /// are no more.
+    pub(crate) fn next_batch(&mut self, size: usize, stop: &AtomicBool) -> Result<Option<Vec<Fork>>, Failed> {
+        let (mut batch, mut standing) = (Vec::new(), 0);
+        while batch.len() < MAX_FORKS_PER_BATCH && standing < size && !stop.load(Ordering::Relaxed) {
+            let until = self.due.first_key_value().map_or(Time::NEVER, |((at, _), _)| *at);
+            let fork = match catch_failure(self.ground.seed, Vec::new, || self.run.advance(self.ground.plan, until))? {
+                Held::Ended => return Ok((!batch.is_empty()).then_some(batch)),
+                Held::Moment => self.due.pop_first().and_then(|(when, due)| self.fork(when, &due)),
+                Held::Phases(begun) => self.on_phases_started(&begun),
+            };
+            standing += fork.as_ref().map_or(0, |fork| fork.standing.len());
+            batch.extend(fork);
+        }
+        Ok(Some(batch))
+    }
+
+    /// Forks at the start of these phases, and schedules their later injection points.
+    fn on_phases_started(&mut self, phases: &[Begun]) -> Option<Fork> {
+        let (scheduled, mut starts) = (self.run.scheduled_events(), Vec::new());
+        for &begun in phases {
+            // A phase that no trigger can name is addressed by time. Delay its fault slightly, or it would fire before
+            // the phase starts.
+            let (armed, least) =
+                if begun.unit.is_some() { (scheduled, Span::ZERO) } else { (self.at_start, CHANGE_OFFSET) };
+            for (part, offset) in self.ground.instants.offsets.get(begun.index).into_iter().flatten().enumerate() {
+                let due = match least.max(*offset) {
+                    Span::ZERO => &mut starts,
+                    later => self.due.entry((begun.at + later, armed)).or_default(),
+                };
+                due.push(PendingPoint::Phase { begun, part });
+            }
+        }
+        self.fork((self.run.now(), scheduled), &starts)
+    }
+
+    /// Forks the run in its current state. `None` if all injections here are skipped.
+    fn fork(&mut self, (at, armed): (Time, u64), due: &[PendingPoint]) -> Option<Fork> {
+        let (ground, first) = (self.ground, self.moment);
+        self.moment += due.len() as u64;
+        let taken = (first..).zip(due).filter(|(number, _)| number.is_multiple_of(ground.every));
+        let (triggers, moments): (Vec<_>, Vec<_>) =
+            taken.map(|(_, due)| due.trigger_and_point(at, &ground.instants)).unzip();
+        let (mut standing, mut sample) = (Vec::new(), Vec::new());
+        for (trigger, lots) in triggers.into_iter().zip(self.classes.select(&self.run, &moments)) {
+            for (aimed, lot) in lots.into_iter().enumerate().filter(|(aimed, _)| self.taken[*aimed]) {
+                self.placed += 1;
+                match lot {
+                    Selection::Stands => standing.push(Injection(aimed, trigger)),
+                    Selection::Checks => sample.push(Injection(aimed, trigger)),
+                    Selection::Alike => self.left_out += 1,
+                }
+            }
+        }
+        let branches = !standing.is_empty() || !sample.is_empty();
+        branches.then(|| Fork { held: self.run.clone(), moment: first, at, armed, standing, sample })
+    }
+}
+
+impl PendingPoint {
+    /// The scenario trigger for this injection point, and the properties by which it is classified.
+    fn trigger_and_point<'m>(&'m self, at: Time, instants: &'m Instants) -> (Trigger, InjectionPoint<'m>) {
+        match self {
+            PendingPoint::Change(place) => {
+                (Trigger::At(at), InjectionPoint { begun: None, part: 0, beside: instants.beside.get(*place) })
+            }
+            PendingPoint::Phase { begun, part } => {
+                let of = |unit| Trigger::Phase { unit, phase: begun.phase, offset: at.since(begun.at) };
+                (
+                    begun.unit.map_or(Trigger::At(at), of),
+                    InjectionPoint { begun: Some(begun), part: *part, beside: None },
+                )
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::scenario::{self, shipped};
+
+    #[test]
+    fn a_forked_run_equals_the_run_that_had_its_fault_from_the_start() {
+        let plan = scenario::parse("book.toml", shipped::find("book-ch18").unwrap().text, &[], None).unwrap();
+        let kinds = crate::prove::ask::kinds(&["orchestrator-crash".to_owned()]).unwrap();
+        let (aimed, classifier, stop) =
+            (Aimed::all(&kinds, &plan.spec), Classifier::new(&plan, 1), AtomicBool::new(false));
+        let ground =
+            SingleFaultContext::from_fault_free_run((&plan, &classifier), 1, (&aimed, Reach::Every), &stop).unwrap();
+        let mut forks = ForkGenerator::new(&ground, Reach::Every, FaultPass::All).unwrap();
+        while let Some(batch) = forks.next_batch(usize::MAX, &stop).unwrap() {
+            for (fork, placed) in batch.iter().flat_map(Fork::representatives) {
+                let mut own = plan.clone();
+                own.faults.push(ground.fault_spec(placed));
+                let whole = sim::run(&own, 1, Watch::default()).unwrap().outcome;
+                let branch =
+                    fork.with_fault(&ground.fault_spec(placed)).complete(&plan, Watch::default()).unwrap().outcome;
+                assert_eq!(branch.digest, whole.digest, "{:?}", placed.1);
+            }
+        }
+        assert!(forks.placed > 150, "{}", forks.placed);
+    }
+}

@@ -1,0 +1,109 @@
+//! The injection points for faults: the start, middle and end of each upgrade phase in the fault-free run, and just
+//! before and after each leader or endpoint change.
+
+use std::collections::BTreeMap;
+
+use crate::base::{Span, Time};
+use crate::observe::trace::Trace;
+use crate::sim::Outcome;
+use crate::world::ids::PodId;
+use crate::world::messages::fact::Fact;
+
+/// How long before and after a leader or endpoint change a fault is injected.
+pub(in crate::prove) const CHANGE_OFFSET: Span = Span::millis(1);
+/// A phase shorter than this gets an injection point only at its start.
+const MIN_SPLIT_PHASE_LENGTH: Span = Span::millis(100);
+
+/// The leader and endpoint changes next to an injection point.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Beside {
+    /// Whether etcd elects a leader.
+    pub leader: bool,
+    /// Whether a controller manager or scheduler acquires its leader lease.
+    pub lease: bool,
+    /// Pods whose endpoints change.
+    pub pods: Vec<PodId>,
+    /// Whether the injection point is after the change rather than before it.
+    pub after: bool,
+}
+
+/// The injection points of a fault-free run.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Instants {
+    /// For each upgrade phase, in order of start time, the offsets from its start at which faults are injected.
+    pub offsets: Vec<Vec<Span>>,
+    /// The injection times next to leader and endpoint changes, in order.
+    pub changes: Vec<Time>,
+    /// For each time in `changes`, what changes next to it.
+    pub beside: Vec<Beside>,
+    /// The start of the first upgrade phase and the end of the last.
+    pub during: (Time, Time),
+}
+
+impl Instants {
+    /// Finds the injection points in the outcome and trace of a fault-free run.
+    pub fn of(outcome: &Outcome, trace: &Trace) -> Instants {
+        let nanos = |seconds: f64| (seconds * 1e9).round() as u64;
+        let steps = &outcome.upgrade.steps;
+        let offsets = steps.iter().map(|step| match step.end_s {
+            Some(end) => phase_offsets(Span::nanos(nanos(end).saturating_sub(nanos(step.start_s)))),
+            None => vec![Span::ZERO],
+        });
+        let from = steps.first().map_or(0, |step| nanos(step.start_s));
+        let ends = steps.iter().map(|step| nanos(step.end_s.unwrap_or(step.start_s)));
+        let to = ends.max().unwrap_or(from).max(from);
+        let during = (Time::from_nanos(from), Time::from_nanos(to));
+        let (changes, beside) = points_around_changes(trace, during).into_iter().unzip();
+        Instants { offsets: offsets.collect(), changes, beside, during }
+    }
+
+    /// The number of injection points.
+    pub fn count(&self) -> u64 {
+        self.offsets.iter().map(|of| of.len() as u64).sum::<u64>() + self.changes.len() as u64
+    }
+}
+
+/// The offsets of the start, middle and end of a phase of this length, in whole milliseconds.
+fn phase_offsets(length: Span) -> Vec<Span> {
+    if length < MIN_SPLIT_PHASE_LENGTH {
+        return vec![Span::ZERO];
+    }
+    let millis = length.as_nanos() / 1_000_000;
+    vec![Span::ZERO, Span::millis(millis / 2), Span::millis(millis.saturating_sub(1))]
+}
+
+fn points_around_changes(trace: &Trace, during: (Time, Time)) -> BTreeMap<Time, Beside> {
+    let millis = |at: Time| Time::from_nanos(at.nanos() / 1_000_000 * 1_000_000);
+    let beside = |at: Time| {
+        let at = millis(at);
+        [at.since(Time::ZERO + CHANGE_OFFSET), at.since(Time::ZERO) + CHANGE_OFFSET].map(|span| Time::ZERO + span)
+    };
+    let mut all: BTreeMap<Time, Beside> = BTreeMap::new();
+    for record in trace.records.iter().filter(|record| (during.0..=during.1).contains(&record.at)) {
+        let (leader, lease, pod) = match record.fact {
+            Fact::MemberLeads { .. } => (true, false, None),
+            Fact::LeaseTaken { .. } => (false, true, None),
+            Fact::EndpointSet { pod, .. } => (false, false, Some(pod)),
+            _ => continue,
+        };
+        for (after, at) in [false, true].into_iter().zip(beside(record.at)) {
+            let known = all.entry(at).or_default();
+            known.leader |= leader;
+            known.lease |= lease;
+            known.after |= after;
+            known.pods.extend(pod);
+        }
+    }
+    all
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_phase_has_three_injection_points_and_a_short_phase_has_one() {
+        assert_eq!(phase_offsets(Span::secs(10)), [Span::ZERO, Span::secs(5), Span::millis(9_999)]);
+        assert_eq!(phase_offsets(Span::millis(20)), [Span::ZERO]);
+    }
+}

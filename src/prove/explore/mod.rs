@@ -1,0 +1,13 @@
+//! The search of a proof: which faults are injected, into which targets and when.
+
+pub mod alike;
+mod fault_order;
+mod forks;
+pub mod instants;
+pub mod pairs;
+pub mod placement;
+pub mod sampled;
+pub mod search;
+pub mod shortcuts;
+pub mod singles;
+pub(super) mod windows;

@@ -1,0 +1,197 @@
+//! Enumerates pairs of faults over all requested kinds and targets. The first fault is injected at the start of any
+//! phase of the fault-free run, and the second at the start of the same or a later phase.
+//!
+//! The second fault's injection points come from the run with the first fault, so they include phases that the first
+//! fault causes. Each pair runs once, in time order. Unless all pairs are requested, equivalent first and second faults
+//! are represented by a few of their class.
+
+use std::sync::atomic::AtomicBool;
+
+use super::alike::{EquivalenceClasses, InjectionPoint, Reach, Selection};
+use super::placement::Aimed;
+use super::singles::simulate_fork;
+use crate::base::{Name, Time};
+use crate::engine::Draws;
+use crate::fault::{FaultSpec, Trigger};
+use crate::prove::assess::classify::Classifier;
+use crate::prove::progress;
+use crate::prove::stored::batch::{BatchRunner, Failed, RunResult, aggregate_runs, catch_failure, none_if_timed_out};
+use crate::prove::stored::tally::{BatchResult, Sum, Tally};
+use crate::scenario::Scenario;
+use crate::sim::{Begun, Calm, Held, Simulation};
+
+/// The number of first faults in a batch. Each is combined with all its second faults.
+const FIRST_FAULTS_PER_BATCH: usize = 16;
+/// One in this many pairs, sampled uniformly, is run to the end as a cross-check of early stopping.
+const CROSS_CHECK_ONE_IN: u64 = 64;
+
+/// The result of enumerating pairs of faults.
+#[derive(Clone, Debug)]
+pub struct Pairs {
+    /// The number of injection points for the first fault: the phase starts of the fault-free run.
+    pub instants: u64,
+    /// The number of combinations of fault kind and target.
+    pub aimed: u64,
+    /// The number of injections of the first fault that were run.
+    pub firsts: u64,
+    /// The totals of the runs.
+    pub tally: Tally,
+    /// Whether the enumeration finished, rather than stopping at the time budget or at a refutation.
+    pub complete: bool,
+}
+
+impl Pairs {
+    /// The number of ordered pairs of injections in the fault-free run, before any reduction.
+    pub fn before(&self) -> u64 {
+        (self.instants * self.aimed).pow(2)
+    }
+}
+
+/// The first fault of a pair: the index of a paused run, the phase that has just started in it, and the fault's index.
+struct FirstFault {
+    held: usize,
+    begun: Begun,
+    aimed: usize,
+}
+
+/// Enumerates pairs of faults. `plan` must have the objective for two faults.
+pub(in crate::prove) fn enumerate_pairs(
+    plan: &Scenario,
+    (seed, classifier): (u64, &Classifier),
+    (aimed, reach): (&[Aimed], Reach),
+    crew: &mut BatchRunner<'_, '_>,
+) -> Result<Pairs, Failed> {
+    let calm = match reach {
+        Reach::Classes => catch_failure(seed, Vec::new, || Calm::of(plan, seed))?,
+        Reach::Every => None,
+    };
+    let calm = calm.as_ref();
+    let mut classes = EquivalenceClasses::new(reach, aimed, &plan.spec, seed, u64::MAX);
+    let mut run = catch_failure(seed, Vec::new, || Simulation::new(plan, seed, false))?;
+    let (mut sum, mut number, mut complete, mut instants, mut firsts) = (Sum::default(), 0, true, 0, 0);
+    let mut waiting: (Vec<Simulation>, Vec<FirstFault>) = (Vec::new(), Vec::new());
+    loop {
+        let held = catch_failure(seed, Vec::new, || run.advance(plan, Time::NEVER))?;
+        let ended = !matches!(held, Held::Phases(_));
+        if let Held::Phases(begun) = held {
+            for begun in begun.into_iter().filter(|begun| begun.unit.is_some()) {
+                instants += 1;
+                let firsts = faults_to_inject(&mut classes, &run, &begun);
+                if !firsts.is_empty() {
+                    waiting.0.push(run.clone());
+                    let held = waiting.0.len() - 1;
+                    waiting.1.extend(firsts.into_iter().map(|aimed| FirstFault { held, begun, aimed }));
+                }
+            }
+        }
+        while waiting.1.len() >= FIRST_FAULTS_PER_BATCH || ended && !waiting.1.is_empty() {
+            if crew.check_time_budget() || sum.so_far().refuted > 0 {
+                complete = false;
+                break;
+            }
+            let batch: Vec<FirstFault> = waiting.1.drain(..FIRST_FAULTS_PER_BATCH.min(waiting.1.len())).collect();
+            firsts += batch.len() as u64;
+            crew.report_progress(progress::FAULT_PAIRS_STAGE, sum.so_far().runs, 0);
+            let copies = &waiting.0;
+            let stop = crew.stop_flag();
+            let tally = crew.run_or_load_batch((&format!("pairs/{number}"), 0), |crew| {
+                let ground = PairContext { plan, seed, classifier, calm, aimed, reach, stop };
+                let all = |first: &FirstFault| ground.run_pairs_with(&copies[first.held], first);
+                let found = crew.map_parallel(&batch, all);
+                aggregate_runs(found.into_iter().flatten())
+            });
+            let Some(BatchResult { tally, .. }) = none_if_timed_out(tally)? else {
+                complete = false;
+                break;
+            };
+            sum.add_tally(&tally);
+            number += 1;
+        }
+        if ended || !complete {
+            return Ok(Pairs { instants, aimed: aimed.len() as u64, firsts, tally: sum.finish(), complete });
+        }
+        if waiting.1.is_empty() {
+            waiting.0.clear();
+        }
+    }
+}
+
+/// The indices of the faults to inject at the start of this phase, without those skipped as equivalent.
+fn faults_to_inject(classes: &mut EquivalenceClasses, run: &Simulation, begun: &Begun) -> Vec<usize> {
+    let lots = classes.select(run, &[InjectionPoint { begun: Some(begun), part: 0, beside: None }]);
+    let lots = lots.into_iter().flatten().enumerate();
+    lots.filter(|(_, lot)| *lot != Selection::Alike).map(|(place, _)| place).collect()
+}
+
+fn phase_trigger(begun: &Begun) -> Option<Trigger> {
+    begun.unit.map(|unit| Trigger::Phase { unit, phase: begun.phase, offset: crate::base::Span::ZERO })
+}
+
+/// The inputs that all runs with a pair of faults share.
+struct PairContext<'a> {
+    plan: &'a Scenario,
+    seed: u64,
+    classifier: &'a Classifier,
+    /// The fault-free reference run, if runs may stop early once they have recovered.
+    calm: Option<&'a Calm>,
+    aimed: &'a [Aimed],
+    reach: Reach,
+    stop: &'a AtomicBool,
+}
+
+impl PairContext<'_> {
+    /// Runs all fault pairs that have this first fault.
+    fn run_pairs_with(&self, held: &Simulation, first: &FirstFault) -> Vec<RunResult> {
+        let Some(trigger) = phase_trigger(&first.begun) else { return Vec::new() };
+        let one = (self.aimed[first.aimed].when(trigger), first.begun.at);
+        let mut ran = Vec::new();
+        let done = catch_failure(
+            self.seed,
+            || vec![one.0.keys(&self.plan.spec)],
+            || {
+                let mut run = held.clone();
+                run.add_fault(one.0.clone(), Some(one.1));
+                let mut classes = EquivalenceClasses::new(self.reach, self.aimed, &self.plan.spec, self.seed, u64::MAX);
+                // Simultaneous faults are paired only in catalog order, so that no pair runs twice.
+                let later =
+                    faults_to_inject(&mut classes, &run, &first.begun).into_iter().filter(|place| *place > first.aimed);
+                for second in later {
+                    ran.push(self.run_pair(&run, &one, second, &first.begun));
+                }
+                while let Held::Phases(begun) = run.advance(self.plan, Time::NEVER)? {
+                    for begun in begun.iter().filter(|begun| begun.unit.is_some()) {
+                        for second in faults_to_inject(&mut classes, &run, begun) {
+                            ran.push(self.run_pair(&run, &one, second, begun));
+                        }
+                    }
+                }
+                Ok(())
+            },
+        );
+        if let Err(failed) = done {
+            ran.push(Err(failed));
+        }
+        ran
+    }
+
+    /// Whether this pair is sampled to run to the end, as a cross-check of early stopping.
+    fn is_cross_checked(&self, at: Time, second: usize, begun: &Begun) -> bool {
+        let pair = Name::new("a check of pairs").part(at.nanos()).part(begun.at.nanos());
+        Draws::new(self.seed, 1).at(0, pair, second as u64).below(CROSS_CHECK_ONE_IN) == 0
+    }
+
+    /// Adds the second fault to a copy of `run`, which already has the first fault, and simulates the copy.
+    fn run_pair(&self, run: &Simulation, (one, at): &(FaultSpec, Time), second: usize, begun: &Begun) -> RunResult {
+        let Some(trigger) = phase_trigger(begun) else { return Err(Failed::Stopped) };
+        let other = self.aimed[second].when(trigger);
+        let keys = || vec![one.keys(&self.plan.spec), other.keys(&self.plan.spec)];
+        let calm = self.calm.filter(|_| !self.is_cross_checked(*at, second, begun));
+        let faults = [(one, *at), (&other, begun.at)];
+        let branch = || {
+            let mut run = run.clone();
+            run.add_fault(other.clone(), Some(begun.at));
+            run
+        };
+        catch_failure(self.seed, keys, || simulate_fork(branch, &faults, (self.plan, self.classifier), calm, self.stop))
+    }
+}

@@ -1,0 +1,63 @@
+//! The combinations of fault kind and target that a proof injects.
+
+use crate::fault::{FaultEntry, FaultSpec, Target, Trigger};
+use crate::world::ids::PoolId;
+use crate::world::spec::{Place, Spec};
+
+/// A fault kind and its target, without an injection time.
+#[derive(Clone, Copy, Debug)]
+pub struct Aimed {
+    /// The fault kind. It is injected with its default settings.
+    pub kind: &'static FaultEntry,
+    /// The node, pod or component that the fault hits.
+    pub target: Target,
+}
+
+impl Aimed {
+    /// Every combination of these kinds with their possible targets, in the order of `kinds`.
+    pub fn all(kinds: &[&'static FaultEntry], spec: &Spec) -> Vec<Aimed> {
+        let at = |kind: &&'static FaultEntry| {
+            let kind = *kind;
+            Target::all(kind.aim, spec).into_iter().map(move |target| Aimed { kind, target })
+        };
+        kinds.iter().flat_map(at).collect()
+    }
+
+    /// Every combination of kind and target, except for nodes that only run the simulated clients. A fault there says
+    /// nothing about the upgrade.
+    pub(in crate::prove) fn excluding_client_nodes(kinds: &[&'static FaultEntry], spec: &Spec) -> Vec<Aimed> {
+        let measures = |pool: PoolId| {
+            let of = &spec.pools[pool];
+            !of.runs_apps && !of.upgrade && spec.groups.iter().any(|group| group.place == Place::Pool(pool))
+        };
+        let is_instrument = |aimed: &Aimed| match aimed.target {
+            Target::Machine { pool, .. } | Target::Group(Some(pool)) => measures(pool),
+            _ => false,
+        };
+        Aimed::all(kinds, spec).into_iter().filter(|aimed| !is_instrument(aimed)).collect()
+    }
+
+    /// The targets equivalent to `target` for this kind: any worker, any pod of the same workload, or any control-plane
+    /// node.
+    pub(in crate::prove) fn equivalent_targets(kind: &'static FaultEntry, target: Target, spec: &Spec) -> Vec<Target> {
+        let same = |other: Target| match (target, other) {
+            (Target::Machine { .. }, Target::Machine { .. }) | (Target::Master(_), Target::Master(_)) => true,
+            (Target::Pod { app, .. }, Target::Pod { app: other, .. }) => app == other,
+            _ => target == other,
+        };
+        let all: Vec<Target> = Aimed::excluding_client_nodes(&[kind], spec).iter().map(|aimed| aimed.target).collect();
+        let alike: Vec<Target> = all.into_iter().filter(|other| same(*other)).collect();
+        if alike.is_empty() { vec![target] } else { alike }
+    }
+
+    /// The full fault specification with this trigger.
+    pub fn when(&self, trigger: Trigger) -> FaultSpec {
+        FaultSpec {
+            kind: self.kind,
+            values: self.kind.entry.defaults(),
+            target: self.target,
+            trigger,
+            lasting: self.kind.lasting.map(|lasting| lasting.default),
+        }
+    }
+}

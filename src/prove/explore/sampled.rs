@@ -1,0 +1,179 @@
+//! Samples seeds, each with a fixed number of faults at random times, until a sequential test decides.
+//!
+//! Each fault's kind, target and time within the fault-free upgrade are sampled uniformly. The result is conditional on
+//! that number of faults; `weighing` accounts for how likely each number is.
+
+use std::ops::RangeInclusive;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use super::placement::Aimed;
+use crate::base::{ColdSort, Name, Time};
+use crate::engine::Draws;
+use crate::fault::{FaultSpec, Trigger};
+use crate::prove::assess::classify::Classifier;
+use crate::prove::progress;
+use crate::prove::stored::batch::{BatchRunner, Failed, RunResult, catch_failure, none_if_timed_out};
+use crate::prove::stored::tally::{BatchResult, Seen, Sum, Tally};
+use crate::scenario::Scenario;
+use crate::sim::{Simulation, Watch};
+use crate::statistics::sequential::{Count, Decision, RateTest};
+
+/// Seeds per batch. The first batches are smaller, because one failing seed already refutes the plan.
+const SEEDS_PER_BATCH: u64 = 256;
+const SEEDS_IN_FIRST_BATCH: u64 = 8;
+
+/// The result of sampling seeds with a fixed number of faults.
+#[derive(Clone, Debug)]
+pub struct Sampled {
+    /// The number of faults in each run.
+    pub faults: u32,
+    /// The totals of the runs, aggregated in seed order from seed 1.
+    pub tally: Tally,
+    /// The decision of the sequential test, or `None` if there were too few seeds.
+    pub decision: Option<Decision>,
+}
+
+/// The parameters for sampling seeds with a fixed number of faults.
+pub(in crate::prove) struct SamplingOptions<'a> {
+    pub(in crate::prove) runner: FaultRunner<'a>,
+    pub(in crate::prove) faults: u32,
+    pub(in crate::prove) test: RateTest,
+    /// The possible targets, grouped by fault kind.
+    pub(in crate::prove) kinds: &'a [Vec<Aimed>],
+    /// The period in which faults are injected.
+    pub(in crate::prove) during: (Time, Time),
+    /// The minimum and maximum number of seeds.
+    pub(in crate::prove) seeds: RangeInclusive<u64>,
+}
+
+/// The state of seed sampling. It can be paused and resumed without changing the result.
+#[derive(Debug, Default)]
+pub(in crate::prove) struct SeedSampler {
+    sum: Sum,
+    count: Count,
+    decision: Option<Decision>,
+    /// The last seed that was run.
+    last: u64,
+    /// Whether the time budget ran out during a batch.
+    late: bool,
+}
+
+impl SeedSampler {
+    /// Runs batches of seeds until the test decides or seed `until` has been run.
+    pub(in crate::prove) fn run_until(
+        &mut self,
+        asked: &SamplingOptions<'_>,
+        until: u64,
+        crew: &mut BatchRunner<'_, '_>,
+    ) -> Result<(), Failed> {
+        let faults = asked.faults;
+        let what = progress::sampling_stage(faults);
+        let most = *asked.seeds.end();
+        while self.needs_more_seeds(asked) && self.last < until && !crew.check_time_budget() {
+            crew.report_progress(&what, self.count.runs, most);
+            let from = self.last + 1;
+            let to = (from - 1 + from.clamp(SEEDS_IN_FIRST_BATCH, SEEDS_PER_BATCH)).min(most);
+            let before = self.count;
+            let tally = crew.run_or_load_batch((&format!("sampled-{faults}/{from}"), to + 1 - from), |crew| {
+                let batch: Vec<u64> = (from..=to).collect();
+                let drawn =
+                    |seed: &u64| asked.runner.run(*seed, &sample_faults(*seed, faults, asked.kinds, asked.during));
+                aggregate_until_decided(crew.map_parallel(&batch, drawn), before, *asked.seeds.start(), asked.test)
+            });
+            let Some(BatchResult { tally, .. }) = none_if_timed_out(tally)? else {
+                self.late = true;
+                break;
+            };
+            self.count.failed = self.count.failed.saturating_add(tally.refuted);
+            self.count.runs = self.count.runs.saturating_add(tally.runs);
+            self.decision = self.decision.or(asked.test.decide(self.count));
+            self.sum.add_tally(&tally);
+            self.last = to;
+        }
+        Ok(())
+    }
+
+    /// Whether more seeds are needed. One failing seed suffices, unless the failure rate itself is being estimated.
+    fn needs_more_seeds(&self, asked: &SamplingOptions<'_>) -> bool {
+        let (least, count) = (*asked.seeds.start(), self.count);
+        let is_asked = count.runs < least || self.decision.is_none() && (least > 0 || count.failed == 0);
+        is_asked && self.last < *asked.seeds.end() && !self.late
+    }
+
+    /// Whether a seed has refuted the plan.
+    pub(in crate::prove) const fn has_failing_seed(&self) -> bool {
+        self.count.failed > 0
+    }
+
+    pub(in crate::prove) fn finish(self, faults: u32) -> Sampled {
+        Sampled { faults, tally: self.sum.finish(), decision: self.decision }
+    }
+}
+
+/// Aggregates runs in seed order, and stops once the test decides and at least `least` runs are counted.
+fn aggregate_until_decided(
+    runs: Vec<RunResult>,
+    mut count: Count,
+    least: u64,
+    test: RateTest,
+) -> Result<BatchResult, Failed> {
+    let mut sum = Sum::default();
+    for run in runs {
+        let seen = run?;
+        count.push(seen.refutes());
+        sum.add(seen);
+        if count.runs >= least && test.decide(count).is_some() {
+            break;
+        }
+    }
+    Ok(sum.into_batch())
+}
+
+/// Simulates whole runs with given faults.
+#[derive(Clone, Copy)]
+pub(in crate::prove) struct FaultRunner<'a> {
+    /// The scenario, with the objective for the number of faults.
+    pub(in crate::prove) plan: &'a Scenario,
+    /// Compares failing runs with control runs (same faults, no upgrade). `None` for runs without faults.
+    pub(in crate::prove) classifier: Option<&'a Classifier>,
+    pub(in crate::prove) stop: &'a AtomicBool,
+}
+
+impl FaultRunner<'_> {
+    pub(in crate::prove) fn run(self, seed: u64, faults: &[(FaultSpec, Time)]) -> RunResult {
+        let FaultRunner { plan, classifier, stop } = self;
+        if stop.load(Ordering::Relaxed) {
+            return Err(Failed::Stopped);
+        }
+        let keys = || faults.iter().map(|(fault, _)| fault.keys(&plan.spec)).collect();
+        catch_failure(seed, keys, || {
+            let mut run = Simulation::new(plan, seed, false)?;
+            for (fault, at) in faults {
+                run.add_fault(fault.clone(), Some(*at));
+            }
+            let finished = run.without_details().complete(plan, Watch { stop: Some(stop), ..Watch::default() })?;
+            let faults: Vec<(&FaultSpec, Time)> = faults.iter().map(|(fault, at)| (fault, *at)).collect();
+            match classifier {
+                Some(classifier) => Seen::classified(finished.outcome, &faults, classifier, &plan.spec, stop),
+                None => Ok(Seen::of(&finished.outcome, &[], &plan.spec)),
+            }
+        })
+    }
+}
+
+/// Samples the faults for a seed, in time order. Times are whole milliseconds.
+fn sample_faults(seed: u64, faults: u32, kinds: &[Vec<Aimed>], (from, to): (Time, Time)) -> Vec<(FaultSpec, Time)> {
+    let draws = Draws::new(seed, 1);
+    let moments = to.since(from).as_nanos() / 1_000_000 + 1;
+    let first = from.nanos() / 1_000_000;
+    let one = |ordinal: u32| {
+        let mut draw = draws.at(0, Name::new("a fault of a proof"), u64::from(ordinal));
+        let kind = kinds.get(draw.below(kinds.len().max(1) as u64) as usize)?;
+        let aimed = kind.get(draw.below(kind.len().max(1) as u64) as usize)?;
+        let at = Time::from_nanos((first + draw.below(moments)) * 1_000_000);
+        Some((aimed.when(Trigger::At(at)), at))
+    };
+    let mut all: Vec<(FaultSpec, Time)> = (0..faults).filter_map(one).collect();
+    all.cold_sort_by_key(|(_, at)| *at);
+    all
+}

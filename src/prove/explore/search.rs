@@ -1,0 +1,575 @@
+//! The stages of a proof, and the verdict that they lead to.
+
+use std::collections::BTreeSet;
+use std::sync::atomic::AtomicBool;
+
+use super::alike::{Manner, Reach};
+use super::forks::SingleFaultContext;
+use super::placement::Aimed;
+use super::sampled::{FaultRunner, SamplingOptions, SeedSampler};
+use super::shortcuts::{EARLY_STOP_BATCHES, FULL_RUN_BATCHES, REPRESENTATIVE_BATCHES};
+use super::windows::{self, VulnerableWindows};
+use super::{pairs, singles};
+use crate::base::Time;
+use crate::engine::fingerprint;
+use crate::fault::{FaultEntry, FaultSet};
+use crate::observe::laws;
+use crate::prove::ask::Ask;
+use crate::prove::assess::classify::{Classifier, limits_time_at_risk};
+use crate::prove::assess::flaws;
+use crate::prove::assess::levels::verdicts_by_fault_count;
+use crate::prove::assess::objective::{describe_objective, held_to};
+use crate::prove::assess::outage::{self, Term};
+use crate::prove::assess::risk::{FailureRate, RiskPlotData, Risks};
+use crate::prove::assess::violations::Violations;
+use crate::prove::assess::weighing::{self, Weighed};
+use crate::prove::checks::{self, Finding};
+use crate::prove::findings;
+use crate::prove::minimize::counterexample::{self, Counterexample};
+use crate::prove::report::{HeldTo, Proof, QuietDay, Scope, Stage};
+use crate::prove::review::{AssumptionReview, Monitor};
+use crate::prove::stored::batch::{BatchRunner, Failed, Work, catch_failure, none_if_timed_out};
+use crate::scenario::Scenario;
+use crate::sim::caveats::Caveats;
+use crate::sim::outcome::{ScenarioId, Verdict};
+use crate::sim::{self, InternalError, MODEL_VERSION, Watch};
+use crate::statistics::sequential::RateTest;
+
+/// The seed of the runs in which faults are enumerated.
+pub const ENUMERATED_SEED: u64 = 1;
+
+/// About how many fault-free seeds `--fail-fast` runs before it injects single faults.
+const FAIL_FAST_INITIAL_SEEDS: u64 = 32;
+
+/// Measuring when the upgrade is vulnerable to faults may add one part in this many to the simulation events of a
+/// proof.
+const WINDOWS_BUDGET_DIVISOR: u64 = 12;
+
+/// The version of the search procedure, which sets the order and length of runs. Certificate digests depend on it, but
+/// verdicts do not. Only the newest version is used: certificates with another version are from older models, whose
+/// proofs are redone from scratch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Course {
+    /// All fault-free seeds come first, and every refuting run continues to its end.
+    First = 1,
+    /// With `--fail-fast`, single faults come after the first few fault-free seeds. A run that is refuted by lost
+    /// requests ends with its fault.
+    Second = 2,
+    /// Like `Second`, but a run ends when the cluster has recovered from all its faults.
+    Third = 3,
+}
+
+impl Course {
+    /// The version that new searches use.
+    pub const NEWEST: Course = Course::Third;
+}
+
+/// How much analysis a search does beyond its verdict. Each level includes the previous levels.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::prove) enum AnalysisDepth {
+    /// Finds the flaws and residual risks (avoidable and unavoidable harm from faults).
+    Flaws,
+    /// Also measures for how long during the upgrade a fault can cause each kind of harm.
+    Windows,
+    /// Also builds a counterexample and diagnoses the causes of the flaws (avoidable harm from faults).
+    Counterexample,
+    /// Also tests fixes for the flaws (avoidable harm from faults).
+    Fixes,
+}
+
+/// The state of a proof in progress.
+struct ProofSearch<'s, 'a, 'w> {
+    plan: &'s Scenario,
+    ask: &'s Ask,
+    manner: Manner,
+    terms: Vec<Term>,
+    /// For each number of faults from 1, the scenario with that objective, and its classifier.
+    levels: Vec<(Scenario, Classifier)>,
+    stages: Vec<Stage>,
+    /// When the fault-free upgrade starts and ends, once that is known.
+    during: Option<(Time, Time)>,
+    /// The events of the fault-free upgrade, once they are known.
+    map: RiskPlotData,
+    windows: Option<VulnerableWindows>,
+    /// Why no fault could be injected, if one was requested.
+    unplaced: Option<&'static str>,
+    crew: BatchRunner<'a, 'w>,
+}
+
+/// Proves or refutes a plan.
+///
+/// # Errors
+/// Fails if a run cannot be completed.
+pub fn prove(plan: &Scenario, ask: &Ask, work: &mut Work<'_>) -> Result<Proof, Failed> {
+    prove_within(plan, ask, Manner::default(), work)
+}
+
+/// Like [`prove`], with options for exhaustive enumeration, early termination and sharding.
+///
+/// # Errors
+/// Fails if a run cannot be completed.
+pub fn prove_within(plan: &Scenario, ask: &Ask, manner: Manner, work: &mut Work<'_>) -> Result<Proof, Failed> {
+    prove_to_depth(plan, ask, manner, AnalysisDepth::Fixes, work)
+}
+
+/// Like [`prove_within`], but does only the analysis that `depth` asks for.
+pub(in crate::prove) fn prove_to_depth(
+    plan: &Scenario,
+    ask: &Ask,
+    manner: Manner,
+    depth: AnalysisDepth,
+    work: &mut Work<'_>,
+) -> Result<Proof, Failed> {
+    let (stop, over) = (work.stop, work.over);
+    let without_faults = |plan: &Scenario| held_to(plan, ask, 0, &[]);
+    let review =
+        despite_time_budget(stop, over, |stop| AssumptionReview::new(&without_faults(plan), ENUMERATED_SEED, stop))?;
+    let basis = review.scenario_to_simulate(plan);
+    let mut proof = search(&basis, ask, manner, depth, work)?;
+    // A shard has no verdict of its own.
+    if manner.part.is_some() {
+        return Ok(proof);
+    }
+    let simulated = proof.verdict;
+    proof.caveats = despite_time_budget(stop, over, |stop| {
+        review.caveats(&without_faults(&basis), simulated, Monitor::new(stop, work.progress))
+    })?;
+    proof.existing_problems = sim::existing_problems(&basis, ENUMERATED_SEED);
+    proof.verdict = proof.caveats.verdict(simulated);
+    if let (Verdict::Holds, Some(objection)) = (simulated, proof.caveats.objection()) {
+        proof.finding = objection;
+    }
+    proof.levels = verdicts_by_fault_count(&proof);
+    if let Some(witness) = proof.stages.first().and_then(|stage| stage.tally.first.as_ref()) {
+        proof.findings = despite_time_budget(stop, over, |stop| {
+            let (held, watch) = (without_faults(&basis), Watch { stop, ..Watch::default() });
+            let mut finished = sim::run(&held, witness.seed, watch)?;
+            findings::add_findings(&mut finished, &held, plan, watch)?;
+            Ok(finished.outcome.findings)
+        })?;
+    }
+    proof.risks.locate(plan);
+    let found = &mut proof.risks.flaws;
+    let problems = despite_time_budget(stop, over, |stop| flaws::diagnose_all(&basis, ask, found, stop))?;
+    let tests_fixes = depth == AnalysisDepth::Fixes && !manner.fail_fast && proof.over_after.is_none();
+    match flaws::add_causes_and_fixes(&basis, ask, found, &problems, tests_fixes.then_some(&*work)) {
+        Err(Failed::Stopped) if over() => flaws::add_causes_and_fixes(&basis, ask, found, &problems, None)?,
+        explained => explained?,
+    }
+    Ok(proof)
+}
+
+/// Completes the few runs that test assumed values even if the time budget runs out, so that `verify` reaches the same
+/// verdict.
+fn despite_time_budget<T>(
+    stop: &AtomicBool,
+    over: &dyn Fn() -> bool,
+    review: impl Fn(Option<&AtomicBool>) -> Result<T, InternalError>,
+) -> Result<T, Failed> {
+    match catch_failure(ENUMERATED_SEED, Vec::new, || review(Some(stop))) {
+        Err(Failed::Stopped) if over() => catch_failure(ENUMERATED_SEED, Vec::new, || review(None)),
+        result => result,
+    }
+}
+
+/// Searches for a violation in the scenario exactly as given.
+pub(in crate::prove) fn search(
+    plan: &Scenario,
+    ask: &Ask,
+    manner: Manner,
+    depth: AnalysisDepth,
+    work: &mut Work<'_>,
+) -> Result<Proof, Failed> {
+    let checks = if ask.statics { checks::all(plan) } else { Vec::new() };
+    let terms = outage::terms(plan);
+    let level = |faults| {
+        let held = held_to(plan, ask, faults, &terms);
+        let classifier = Classifier::new(&held, faults);
+        (held, classifier)
+    };
+    let levels = (1..=ask.faults).map(level).collect();
+    let crew = BatchRunner::new(work)?.with_shard(manner.part);
+    let mut search = ProofSearch {
+        plan,
+        ask,
+        manner,
+        terms,
+        levels,
+        stages: Vec::new(),
+        during: None,
+        map: RiskPlotData::default(),
+        windows: None,
+        unplaced: None,
+        crew,
+    };
+    search.run()?;
+    if depth >= AnalysisDepth::Windows {
+        search.measure_windows()?;
+    }
+    let witness = search.stages.iter().find_map(|stage| stage.tally.first.as_ref().map(|first| (stage.faults, first)));
+    let counterexample = match witness {
+        None => None,
+        // A shard builds no counterexample; the merge of the shards does.
+        Some(_) if manner.part.is_some() || depth < AnalysisDepth::Counterexample => None,
+        Some((faults, witness)) => {
+            let small = !search.crew.has_timed_out() && !manner.fail_fast;
+            if small {
+                search.crew.report_progress("minimizing the counterexample", 0, 0);
+            }
+            let level = level_for(&search.levels, faults);
+            let held = level.map_or_else(|| held_to(plan, ask, 0, &search.terms), |(held, _)| held.clone());
+            let classifier = level.map(|(_, classifier)| classifier);
+            let stop = search.crew.stop_flag();
+            Some(counterexample::build_counterexample(
+                (plan, held),
+                classifier,
+                witness,
+                (small, stop, search.crew.timeout_callback()),
+            )?)
+        }
+    };
+    let (stop, over) = (search.crew.stop_flag(), search.crew.timeout_callback());
+    let mut proof = search.into_proof(checks, counterexample);
+    if proof.verdict == Verdict::Holds && !plan.faults.is_empty() {
+        proof.next = match unfired_fault_hints(plan, stop) {
+            Err(Failed::Stopped) if over() => Vec::new(),
+            next => next?,
+        };
+    }
+    Ok(proof)
+}
+
+/// The scenario and classifier for this number of faults, or `None` for zero faults.
+fn level_for(levels: &[(Scenario, Classifier)], faults: u32) -> Option<&(Scenario, Classifier)> {
+    levels.get(faults.checked_sub(1)? as usize)
+}
+
+impl ProofSearch<'_, '_, '_> {
+    fn run(&mut self) -> Result<(), Failed> {
+        let weighs = self.ask.faults_per_hour.is_some();
+        let hurries = self.manner.fail_fast && self.ask.faults > 0 && !weighs;
+        let mut calm = SeedSampler::default();
+        if hurries {
+            self.sample_seeds(&mut calm, 0, FAIL_FAST_INITIAL_SEEDS)?;
+            if !calm.has_failing_seed() && !self.crew.check_time_budget() {
+                self.inject_single_faults()?;
+            }
+        }
+        if !self.is_refuted() {
+            self.sample_seeds(&mut calm, 0, u64::MAX)?;
+        }
+        self.stages.insert(0, Stage::sampled(calm.finish(0), 0, self.ask.confidence));
+        if self.is_refuted() && !weighs || self.ask.faults == 0 || self.crew.check_time_budget() {
+            return Ok(());
+        }
+        if !hurries {
+            self.inject_single_faults()?;
+        }
+        if self.unplaced.is_some() {
+            return Ok(());
+        }
+        for faults in 1..=self.ask.faults {
+            if faults == 2 && !self.is_refuted() {
+                self.inject_fault_pairs()?;
+            }
+            if self.is_refuted() && !weighs || self.crew.check_time_budget() {
+                return Ok(());
+            }
+            let mut sampling = SeedSampler::default();
+            self.sample_seeds(&mut sampling, faults, u64::MAX)?;
+            let aimed = self.targets_by_kind().iter().map(Vec::len).sum::<usize>() as u64;
+            self.stages.push(Stage::sampled(sampling.finish(faults), aimed, self.ask.confidence));
+        }
+        Ok(())
+    }
+
+    /// Injects one fault at each injection point of the fault-free run.
+    fn inject_single_faults(&mut self) -> Result<(), Failed> {
+        let (one, classifier) = &self.levels[0];
+        let aimed = Aimed::excluding_client_nodes(&self.ask.kinds, &self.plan.spec);
+        let ground = SingleFaultContext::from_fault_free_run(
+            (one, classifier),
+            ENUMERATED_SEED,
+            (&aimed, self.manner.reach),
+            self.crew.stop_flag(),
+        );
+        let Some(ground) = none_if_timed_out(self.crew.unless_stopped(ground))? else { return Ok(()) };
+        self.during = Some(ground.instants.during);
+        self.map.activities = ground.activities.clone();
+        let found = singles::enumerate_single_faults(&ground, self.manner, &mut self.crew)?;
+        if found.complete && found.tally.runs == 0 {
+            self.unplaced = Some(match aimed.is_empty() {
+                true => "none of the requested fault kinds has a target in this cluster",
+                false => {
+                    "the upgrade has no phases and changes nothing, so there is no point at which to inject a fault"
+                }
+            });
+            return Ok(());
+        }
+        self.stages.push(Stage::singles(found));
+        Ok(())
+    }
+
+    /// Injects pairs of faults. Only the core fault kinds are used, because they are few enough to enumerate.
+    fn inject_fault_pairs(&mut self) -> Result<(), Failed> {
+        let core = |kind: &&'static FaultEntry| kind.set == FaultSet::Core;
+        let kinds: Vec<&'static FaultEntry> = self.ask.kinds.iter().copied().filter(core).collect();
+        let aimed = Aimed::excluding_client_nodes(&kinds, &self.plan.spec);
+        if aimed.is_empty() {
+            return Ok(());
+        }
+        let (two, classifier) = &self.levels[1];
+        let found =
+            pairs::enumerate_pairs(two, (ENUMERATED_SEED, classifier), (&aimed, self.manner.reach), &mut self.crew)?;
+        self.stages.push(Stage::pairs(found));
+        Ok(())
+    }
+
+    /// The targets of each requested fault kind that has a target.
+    fn targets_by_kind(&self) -> Vec<Vec<Aimed>> {
+        let kinds = self.ask.kinds.iter().map(|kind| Aimed::excluding_client_nodes(&[*kind], &self.plan.spec));
+        kinds.filter(|aimed| !aimed.is_empty()).collect()
+    }
+
+    /// Continues sampling seeds with this number of faults, up to about seed `until`.
+    fn sample_seeds(&mut self, sampling: &mut SeedSampler, faults: u32, until: u64) -> Result<(), Failed> {
+        let least = if self.ask.faults_per_hour.is_some() { weighing::SEEDS_LEAST } else { 0 };
+        let question = SamplingOptions {
+            runner: FaultRunner {
+                plan: &held_to(self.plan, self.ask, faults, &self.terms),
+                classifier: level_for(&self.levels, faults).map(|(_, classifier)| classifier),
+                stop: self.crew.stop_flag(),
+            },
+            faults,
+            test: RateTest { bound: self.ask.bound, risk: 1.0 - self.ask.confidence },
+            kinds: &self.targets_by_kind(),
+            during: self.during.unwrap_or_default(),
+            seeds: least.min(self.ask.seeds)..=self.ask.seeds,
+        };
+        sampling.run_until(&question, until, &mut self.crew)
+    }
+
+    /// For each violation that single faults have caused, measures for how long during the upgrade a fault causes it.
+    fn measure_windows(&mut self) -> Result<(), Failed> {
+        let (Some((_, end)), Some((plan, classifier))) = (self.during, self.levels.first()) else { return Ok(()) };
+        let was_refuted = self.is_refuted();
+        // A shard sees only some of the violations, so the vulnerable periods are measured when the shards are merged.
+        if self.manner.part.is_some() || self.manner.fail_fast && was_refuted || self.stages[0].tally.refuted > 0 {
+            return Ok(());
+        }
+        let events = self.stages.iter().fold(0_u64, |events, stage| events.saturating_add(stage.tally.events));
+        let per_run = self.stages[0].tally.events / self.stages[0].tally.runs.max(1);
+        let aimed = Aimed::excluding_client_nodes(&self.ask.kinds, &self.plan.spec);
+        let question = windows::WindowOptions {
+            runner: FaultRunner { plan, classifier: Some(classifier), stop: self.crew.stop_flag() },
+            aimed: &aimed,
+            found: &self.violations(),
+            end,
+            budget: events / WINDOWS_BUDGET_DIVISOR / per_run.max(1),
+            runs_max: self.ask.seeds,
+        };
+        let windows = windows::measure(&question, &mut self.crew)?;
+        if windows.tally.refuted > 0 && self.stages.iter().all(|stage| stage.faults != 1 || stage.tally.refuted == 0) {
+            let position = self.stages.partition_point(|stage| stage.faults <= 1);
+            self.stages.insert(position, Stage::from_window_runs(windows.tally.clone(), aimed.len() as u64));
+        }
+        self.windows = Some(windows);
+        Ok(())
+    }
+
+    /// The violations so far, without those of the duplicate runs that cross-check early stopping.
+    fn violations(&self) -> Violations {
+        self.crew.violations(|batch| !batch.starts_with(EARLY_STOP_BATCHES))
+    }
+
+    fn risks(&self) -> Risks {
+        let found = self.violations();
+        // The plot shows the timeline of one seed, so it uses other seeds only for kinds that it would otherwise miss.
+        let enumerated = self
+            .crew
+            .violations(|batch| batch.starts_with(REPRESENTATIVE_BATCHES) || batch.starts_with(FULL_RUN_BATCHES));
+        let plotted: BTreeSet<&String> = enumerated.marks.iter().map(|mark| &mark.kind).collect();
+        let sampled = found.marks.iter().filter(|mark| !plotted.contains(&mark.kind));
+        let marks = enumerated.marks.iter().chain(sampled).cloned().collect();
+        let kinds = self.targets_by_kind().iter().map(|aimed| (aimed[0].kind.entry.name, aimed.len() as u64)).collect();
+        let map = RiskPlotData { kinds, marks, end: self.during.unwrap_or_default().1, ..self.map.clone() };
+        let mut risks = Risks::new(&found, &enumerated, self.windows.as_ref(), map, self.ask.confidence);
+        risks.assume(self.ask.faults_per_hour.map(FailureRate::FaultsPerHour).unwrap_or_default());
+        risks
+    }
+
+    /// The probability that an upgrade fails, if a fault rate was given and the upgrade's duration is known.
+    fn failure_probability(&self) -> Option<Weighed> {
+        let (from, to) = self.during?;
+        let rate = self.ask.faults_per_hour?;
+        Some(weighing::failure_probability(&self.stages, self.ask.faults, (rate, self.ask.confidence), to.since(from)))
+    }
+
+    fn is_refuted(&self) -> bool {
+        self.stages.iter().any(|stage| stage.tally.refuted > 0)
+    }
+
+    fn into_proof(self, checks: Vec<Finding>, counterexample: Option<Counterexample>) -> Proof {
+        let (plan, ask) = (self.plan, self.ask);
+        let undecided = self.undecided_reasons();
+        let verdict = match (self.is_refuted(), undecided.is_empty()) {
+            (true, _) => Verdict::Refuted,
+            (false, true) => Verdict::Holds,
+            (false, false) => Verdict::Undecided,
+        };
+        let objectives = (0..=ask.faults).map(|faults| HeldTo {
+            faults,
+            own: faults == 0 || plan.objective_with_faults.iter().any(|(number, _)| *number <= faults),
+            says: describe_objective(
+                &held_to(plan, ask, faults, &self.terms),
+                faults > 0 && !limits_time_at_risk(plan, faults),
+            ),
+        });
+        let (weighed, risks) = (self.failure_probability(), self.risks());
+        let violations = self.crew.batches.iter().map(|(name, batch)| (name.clone(), batch.violations.clone()));
+        let mut digest = blake3::Hasher::new();
+        self.stages.iter().for_each(|stage| {
+            digest.update(stage.tally.digest.as_bytes());
+        });
+        Proof {
+            schema: 1,
+            scenario: ScenarioId { name: plan.name.clone(), hash: plan.hash.clone() },
+            model_version: MODEL_VERSION.to_owned(),
+            samplers: fingerprint().iter().map(|byte| format!("{byte:02x}")).collect(),
+            strategy: plan.strategy.name().to_owned(),
+            verdict,
+            finding: summary_sentence(verdict, ask, &self.stages, counterexample.as_ref(), &risks),
+            levels: Vec::new(),
+            findings: Vec::new(),
+            risks,
+            quiet_day: QuietDay::from_stages(&self.stages),
+            next: Vec::new(),
+            undecided: if verdict == Verdict::Undecided { undecided } else { Vec::new() },
+            caveats: Caveats::default(),
+            existing_problems: Vec::new(),
+            scope: proof_scope(plan, ask, self.manner),
+            objectives: objectives.collect(),
+            outage_s: outage::sum(&self.terms).as_secs_f64(),
+            outage: self.terms,
+            checks,
+            stages: self.stages,
+            counterexample,
+            weighed,
+            digest: digest.finalize().to_hex()[..32].to_owned(),
+            over_after: self.crew.checks_before_timeout(),
+            violations: violations.filter(|(_, found)| !found.groups.is_empty()).collect(),
+            batches: self.crew.batches.into_iter().map(|(name, batch)| (name, batch.tally)).collect(),
+        }
+    }
+
+    /// The reasons why the search is incomplete, one per line.
+    fn undecided_reasons(&self) -> Vec<String> {
+        let mut missing: Vec<String> =
+            self.unplaced.iter().map(|why| format!("no fault was injected: {why}")).collect();
+        for stage in self.stages.iter().filter(|stage| !stage.complete || stage.tally.undecided > 0) {
+            let faults = count_phrase(stage.faults, "fault");
+            let all = stage.tally.runs >= self.ask.seeds;
+            missing.push(match (stage.tally.undecided, stage.decision, stage.rate) {
+                (0, None, Some(rate)) if all => format!(
+                    "{} runs with {faults} are too few to show a failure rate below {} (it may be up to {:.4}); \
+                     raise --seeds or --bound",
+                    stage.tally.runs, self.ask.bound, rate[1]
+                ),
+                (0, ..) => format!("the time budget ran out after {} runs with {faults}", stage.tally.runs),
+                (limited, ..) => format!(
+                    "{limited} runs with {faults} hit a simulation limit (see [limits]) before reaching a verdict"
+                ),
+            });
+        }
+        let expected = self.ask.faults as usize + 1;
+        if self.stages.iter().filter(|stage| stage.rate.is_some()).count() < expected && missing.is_empty() {
+            missing.push("the time budget ran out before all stages of the proof had run".to_owned());
+        }
+        let hidden = self.plan.spec.control_plane.managed;
+        if hidden && self.ask.laws.as_ref().is_some_and(|asked| asked.contains(&laws::ETCD_QUORUM)) {
+            missing.push(
+                "the etcd-quorum invariant cannot be checked: etcd is not observable in this managed control plane"
+                    .to_owned(),
+            );
+        }
+        missing
+    }
+}
+
+fn proof_scope(plan: &Scenario, ask: &Ask, manner: Manner) -> Scope {
+    Scope {
+        faults: ask.faults,
+        kinds: ask.kinds.iter().map(|kind| kind.entry.name).collect(),
+        without_target: kinds_without_target(plan, ask),
+        laws: ask.laws.clone(),
+        seeds: ask.seeds,
+        bound: ask.bound,
+        confidence: ask.confidence,
+        enumerated_seed: ENUMERATED_SEED,
+        static_checks: ask.statics,
+        every_placement: manner.reach == Reach::Every,
+        fail_fast: manner.fail_fast,
+    }
+}
+
+/// A hint for each fault in the scenario that was never injected, because a passing verdict does not cover it.
+fn unfired_fault_hints(plan: &Scenario, stop: &AtomicBool) -> Result<Vec<String>, Failed> {
+    let run = || sim::run(plan, ENUMERATED_SEED, Watch { stop: Some(stop), ..Watch::default() });
+    let told = |fault: &String| {
+        format!(
+            "With seed {ENUMERATED_SEED}, this fault in the scenario was never injected: {fault}. Set its `at` to a \
+             time or phase that occurs in the upgrade's timeline."
+        )
+    };
+    Ok(catch_failure(ENUMERATED_SEED, Vec::new, run)?.outcome.never_struck.iter().map(told).collect())
+}
+
+/// The requested fault kinds that have no target in this cluster.
+fn kinds_without_target(plan: &Scenario, ask: &Ask) -> Vec<&'static str> {
+    let without = ask.kinds.iter().filter(|kind| Aimed::excluding_client_nodes(&[**kind], &plan.spec).is_empty());
+    without.map(|kind| kind.entry.name).collect()
+}
+
+pub(in crate::prove) fn count_phrase(n: u32, thing: &str) -> String {
+    match n {
+        0 => format!("no {thing}"),
+        1 => format!("1 {thing}"),
+        n => format!("{n} {thing}s"),
+    }
+}
+
+/// Summarizes the result of a proof in one sentence.
+fn summary_sentence(
+    verdict: Verdict,
+    ask: &Ask,
+    stages: &[Stage],
+    counterexample: Option<&Counterexample>,
+    risks: &Risks,
+) -> String {
+    let runs = stages.iter().fold(0_u64, |runs, stage| runs.saturating_add(stage.tally.runs));
+    match (verdict, counterexample) {
+        (Verdict::Refuted, Some(found)) => {
+            let with = match found.faults {
+                0 => "with no fault injected".to_owned(),
+                n => format!("with {} injected", count_phrase(n as u32, "fault")),
+            };
+            format!("{with}, {}", found.plans_own.message)
+        }
+        (Verdict::Refuted, None) => "at least one run violates an invariant".to_owned(),
+        (Verdict::Holds, _) if ask.faults == 0 => {
+            format!("no invariant was violated in {runs} runs without injected faults")
+        }
+        (Verdict::Holds, _) if !risks.residual_risks.is_empty() => format!(
+            "no flaw was found in {runs} runs with up to {}, but {}",
+            count_phrase(ask.faults, "injected fault"),
+            count_phrase(risks.residual_risks.len() as u32, "residual risk")
+        ),
+        (Verdict::Holds, _) => {
+            format!(
+                "no invariant was violated in {runs} runs with up to {}",
+                count_phrase(ask.faults, "injected fault")
+            )
+        }
+        (Verdict::Undecided, _) => format!("no verdict after {runs} runs"),
+    }
+}

@@ -1,0 +1,78 @@
+//! Cross-checks a proof's two shortcuts, equivalence classes and early stopping. A sample of single faults is run
+//! twice: to the end of the upgrade, and only until the cluster has recovered.
+
+use std::collections::BTreeSet;
+
+use serde::{Serialize, Serializer};
+
+use crate::prove::stored::tally::Tally;
+
+/// Batch name prefixes: for class representatives, and for the cross-check sample run to the end and stopped early.
+pub(in crate::prove) const REPRESENTATIVE_BATCHES: &str = "singles/";
+pub(in crate::prove) const FULL_RUN_BATCHES: &str = "singles-alike/";
+pub(in crate::prove) const EARLY_STOP_BATCHES: &str = "singles-followed/";
+
+/// The result of cross-checking equivalence classes and early stopping on a sample of single faults.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Shortcuts {
+    /// The number of fault injections that were run both to the end and with early stopping.
+    pub both_ways: u64,
+    /// The number of sampled injections that refute the plan when run to the end.
+    pub refuted_to_the_end: u64,
+    /// The number of sampled injections that refute the plan when stopped after recovery.
+    pub refuted_until_over: u64,
+    /// The fault kinds that refute the plan in the sample, but in no run of a class representative.
+    pub missed_kinds: Vec<String>,
+}
+
+impl Shortcuts {
+    /// Computes the cross-check from the batches of a proof.
+    pub fn of(batches: &[(String, Tally)]) -> Shortcuts {
+        let refuting = |sort: &str| -> BTreeSet<&String> {
+            let kinds = batches.iter().filter(|(name, _)| name.starts_with(sort)).flat_map(|(_, tally)| &tally.by_kind);
+            kinds.filter(|(_, counts)| counts.refuted > 0).map(|(kind, _)| kind).collect()
+        };
+        let missed_kinds = refuting(FULL_RUN_BATCHES)
+            .difference(&refuting(REPRESENTATIVE_BATCHES))
+            .map(|kind| (*kind).clone())
+            .collect();
+        let mut found = Shortcuts { missed_kinds, ..Shortcuts::default() };
+        for ((_, whole), (name, followed)) in batches.iter().zip(batches.iter().skip(1)) {
+            if name.starts_with(EARLY_STOP_BATCHES) {
+                found.both_ways += followed.runs;
+                found.refuted_to_the_end += whole.refuted;
+                found.refuted_until_over += followed.refuted;
+            }
+        }
+        found
+    }
+}
+
+/// Serializes only the cross-check summary of the batches. A proof certificate stores them in full.
+pub(in crate::prove) fn written<S: Serializer>(batches: &[(String, Tally)], to: S) -> Result<S::Ok, S::Error> {
+    Shortcuts::of(batches).serialize(to)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::prove::stored::tally::Counts;
+
+    #[test]
+    fn refutations_that_the_shortcuts_miss_are_counted_and_named() {
+        let batch = |name: &str, kind: &str, refuted| {
+            let by_kind = [(kind.to_owned(), Counts { runs: 5, refuted })].into();
+            (name.to_owned(), Tally { runs: 5, refuted, by_kind, ..Tally::default() })
+        };
+        let found = Shortcuts::of(&[
+            batch("singles/0", "pod-crash", 1),
+            batch("singles-alike/0", "slow-node", 2),
+            batch("singles-followed/0", "slow-node", 1),
+            batch("singles/1", "slow-node", 0),
+            batch("singles-alike/1", "pod-crash", 3),
+        ]);
+        let missed_kinds = vec!["slow-node".to_owned()];
+        assert_eq!(found, Shortcuts { both_ways: 5, refuted_to_the_end: 2, refuted_until_over: 1, missed_kinds });
+    }
+}

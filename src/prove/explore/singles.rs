@@ -1,0 +1,173 @@
+//! Enumerates single faults over every kind, target and injection point. Runs are forked from the fault-free run.
+//! Unless all are requested, only representatives of each equivalence class are run.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use serde::Serialize;
+
+use super::alike::{Manner, Reach};
+use super::fault_order::FaultPass;
+use super::forks::{Fork, ForkGenerator, ForkInjection, SingleFaultContext};
+use super::shortcuts::{EARLY_STOP_BATCHES, FULL_RUN_BATCHES, REPRESENTATIVE_BATCHES};
+use crate::base::Time;
+use crate::fault::FaultSpec;
+use crate::prove::assess::classify::Classifier;
+use crate::prove::progress;
+use crate::prove::stored::batch::{BatchRunner, Failed, RunResult, aggregate_runs, catch_failure, none_if_timed_out};
+use crate::prove::stored::tally::{BatchResult, Seen, Sum, Tally};
+use crate::scenario::Scenario;
+use crate::sim::{Calm, InternalError, Simulation, Watch};
+
+pub use super::forks::WHOLE;
+
+/// The minimum injections per batch; those of one injection point stay together. The first batches are smaller, so that
+/// an early refutation is reported quickly.
+const INJECTIONS_PER_BATCH: usize = 1024;
+const INJECTIONS_IN_FIRST_BATCH: usize = 32;
+
+/// The result of enumerating single faults.
+#[derive(Clone, Debug)]
+pub struct Singles {
+    /// The number of injection points.
+    pub instants: u64,
+    /// The number of combinations of fault kind and target.
+    pub aimed: u64,
+    /// The stride: only every n-th injection point was used.
+    pub every: u64,
+    /// The totals of the runs.
+    pub tally: Tally,
+    /// The injections that were skipped as equivalent. `None` if every injection was run to the end.
+    pub alike: Option<Alike>,
+    /// Whether the enumeration finished, rather than stopping at the time budget or through `--fail-fast`.
+    pub complete: bool,
+}
+
+/// The number of injections skipped as equivalent, and the result of the cross-check sample.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Alike {
+    /// The number of injections that were skipped because an equivalent one was run.
+    pub left_out: u64,
+    /// The number of uniformly sampled injections that were run to the end of the upgrade.
+    pub checked: u64,
+    /// The number of sampled injections that refute the plan.
+    pub refuted: u64,
+}
+
+/// Enumerates single faults, and returns a partial result if the time budget runs out.
+pub(in crate::prove) fn enumerate_single_faults(
+    ground: &SingleFaultContext<'_>,
+    manner: Manner,
+    crew: &mut BatchRunner<'_, '_>,
+) -> Result<Singles, Failed> {
+    let (mut sum, mut alike) = (Sum::default(), Alike::default());
+    let complete = none_if_timed_out(run_batches(ground, manner, (&mut sum, &mut alike), crew))?.unwrap_or(false);
+    Ok(Singles {
+        instants: ground.instants.count(),
+        aimed: ground.aimed.len() as u64,
+        every: ground.every,
+        tally: sum.finish(),
+        alike: (manner.reach == Reach::Classes).then_some(alike),
+        complete,
+    })
+}
+
+/// Runs the batches of single faults in order, and returns whether all batches were run.
+fn run_batches(
+    ground: &SingleFaultContext<'_>,
+    manner: Manner,
+    (sum, alike): (&mut Sum, &mut Alike),
+    crew: &mut BatchRunner<'_, '_>,
+) -> Result<bool, Failed> {
+    let (mut number, mut placed) = (0_u32, 0);
+    let has_any = |round: &&FaultPass| ground.aimed.iter().any(|aimed| round.includes(aimed.kind));
+    for round in FaultPass::for_search(manner.fail_fast).iter().filter(has_any) {
+        let (mut forks, left_out) = (ForkGenerator::new(ground, manner.reach, *round)?, alike.left_out);
+        crew.report_progress(progress::SINGLE_FAULTS_STAGE, placed, ground.injection_count());
+        while let Some(batch) =
+            forks.next_batch(INJECTIONS_PER_BATCH.min(INJECTIONS_IN_FIRST_BATCH << number.min(16)), crew.stop_flag())?
+        {
+            let standing: Vec<ForkInjection<'_>> = batch.iter().flat_map(Fork::representatives).collect();
+            sum.add_tally(&run_batch((REPRESENTATIVE_BATCHES, number), ground, ground.calm.as_ref(), &standing, crew)?);
+            alike.left_out = left_out + forks.left_out;
+            let sample: Vec<ForkInjection<'_>> = batch.iter().flat_map(Fork::cross_checks).collect();
+            if !sample.is_empty() {
+                let whole = run_batch((FULL_RUN_BATCHES, number), ground, None, &sample, crew)?;
+                (alike.checked, alike.refuted) = (alike.checked + whole.runs, alike.refuted + whole.refuted);
+                sum.add_tally(&whole);
+                if let Some(calm) = &ground.calm {
+                    run_batch((EARLY_STOP_BATCHES, number), ground, Some(calm), &sample, crew)?;
+                }
+            }
+            if manner.fail_fast && sum.so_far().refuted > 0 {
+                return Ok(false);
+            }
+            number += 1;
+            crew.report_progress(progress::SINGLE_FAULTS_STAGE, placed + forks.placed, ground.injection_count());
+        }
+        (alike.left_out, placed) = (left_out + forks.left_out, placed + forks.placed);
+    }
+    Ok(true)
+}
+
+fn run_batch(
+    (name, number): (&str, u32),
+    ground: &SingleFaultContext<'_>,
+    calm: Option<&Calm>,
+    branches: &[ForkInjection<'_>],
+    crew: &mut BatchRunner<'_, '_>,
+) -> Result<Tally, Failed> {
+    match crew.check_time_budget() {
+        true => Err(Failed::Over),
+        false => crew
+            .run_or_load_batch((&format!("{name}{number}"), 0), |crew| run_injections(ground, calm, branches, crew))
+            .map(|batch| batch.tally),
+    }
+}
+
+fn run_injections(
+    ground: &SingleFaultContext<'_>,
+    calm: Option<&Calm>,
+    branches: &[ForkInjection<'_>],
+    crew: &BatchRunner<'_, '_>,
+) -> Result<BatchResult, Failed> {
+    let (stop, plan) = (crew.stop_flag(), ground.plan);
+    let one = |(fork, placed): &ForkInjection<'_>| -> RunResult {
+        if stop.load(Ordering::Relaxed) {
+            return Err(Failed::Stopped);
+        }
+        let fault = ground.fault_spec(placed);
+        let run =
+            || simulate_fork(|| fork.with_fault(&fault), &[(&fault, fork.at)], (plan, ground.classifier), calm, stop);
+        catch_failure(ground.seed, || vec![fault.keys(&plan.spec)], run)
+    };
+    let (mut places, mut distinct) = (BTreeMap::new(), Vec::new());
+    for &(fork, placed) in branches {
+        places.entry(fork.run_key(placed)).or_insert_with(|| {
+            distinct.push((fork, placed));
+            distinct.len() - 1
+        });
+    }
+    let ran = crew.map_parallel(&distinct, one);
+    aggregate_runs(branches.iter().map(|(fork, placed)| ran[places[&fork.run_key(placed)]].clone()))
+}
+
+/// Simulates and classifies a forked run with these faults. If `calm` is given, the run may stop early once it has
+/// recovered.
+pub(in crate::prove) fn simulate_fork(
+    branch: impl Fn() -> Simulation,
+    faults: &[(&FaultSpec, Time)],
+    (plan, classifier): (&Scenario, &Classifier),
+    calm: Option<&Calm>,
+    stop: &AtomicBool,
+) -> Result<Seen, InternalError> {
+    let watch = Watch { stop: Some(stop), ..Watch::default() };
+    let followed =
+        calm.map(|calm| branch().without_details().run_until_recovered(plan, calm, watch)).transpose()?.flatten();
+    let (finished, followed) = match followed {
+        Some(ended) => ended,
+        None => (branch().without_details().complete(plan, watch)?, false),
+    };
+    let seen = Seen::classified(finished.outcome, faults, classifier, &plan.spec, stop)?;
+    Ok(if followed { seen.stopped_early() } else { seen })
+}

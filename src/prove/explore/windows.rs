@@ -1,0 +1,198 @@
+//! Measures for how long the upgrade is vulnerable to each kind of fault that has caused a violation.
+//!
+//! The enumerated injection points cluster around changes and share one seed, so they cannot measure a duration.
+//! Instead, each kind is injected at evenly spread random times, each run with its own seed and target. The share of
+//! violating runs estimates the vulnerable share of the time.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::placement::Aimed;
+use super::sampled::FaultRunner;
+use crate::base::{Name, Span, Time};
+use crate::engine::Draws;
+use crate::fault::{Target, Trigger};
+use crate::prove::assess::risk::group_by_mechanism;
+use crate::prove::assess::violations::{ViolationGroup, ViolationKey, Violations};
+use crate::prove::progress;
+use crate::prove::stored::batch::{BatchRunner, Failed, aggregate_runs, none_if_timed_out};
+use crate::prove::stored::tally::{BatchResult, Sum, Tally};
+
+/// The prefix of the names of the batches that measure when the upgrade is vulnerable to a fault.
+pub(crate) const WINDOW_BATCH_PREFIX: &str = "windows/";
+/// Runs in a batch.
+const RUNS_PER_BATCH: u64 = 256;
+/// The fewest runs for each fault kind and target class, whatever the budget.
+const MIN_RUNS_PER_STRATUM: u64 = 24;
+/// The most violations whose vulnerable period is found by a direct search, because no randomly timed fault caused
+/// them.
+const MAX_EDGE_SEARCHES: usize = 12;
+/// The distances from a known violation at which a search looks for the edge of the period in which a fault causes it,
+/// in milliseconds.
+const EDGE_SEARCH_STEPS_MS: [u64; 6] = [250, 1_000, 4_000, 16_000, 64_000, 256_000];
+/// Bisections of each edge of a vulnerable period, which locate the edge to an eighth of the last step.
+const BISECTIONS: u32 = 3;
+
+/// A sampling stratum: one fault kind, on either control-plane nodes or all other targets.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Stratum {
+    pub(crate) kind: String,
+    pub(crate) control_plane: bool,
+}
+
+impl Stratum {
+    pub(crate) fn of(key: &ViolationKey) -> Stratum {
+        Stratum { kind: key.kinds.clone(), control_plane: key.control_plane }
+    }
+}
+
+/// The sampled runs of one fault kind and target class.
+#[derive(Debug, Default)]
+pub(crate) struct StratumSample {
+    pub(crate) targets: u64,
+    pub(crate) runs: u64,
+    pub(crate) violations: Violations,
+}
+
+/// The measured vulnerable windows: the periods of the upgrade in which a single fault causes a violation.
+#[derive(Debug, Default)]
+pub(crate) struct VulnerableWindows {
+    /// Faults were injected between time zero and this.
+    pub(crate) period: Span,
+    pub(crate) strata: BTreeMap<Stratum, StratumSample>,
+    /// For each violation that no randomly timed fault caused, the length of one period in which a fault on one target
+    /// causes it.
+    pub(crate) searched: BTreeMap<ViolationKey, Span>,
+    /// The totals of all runs that measured when the upgrade is vulnerable.
+    pub(crate) tally: Tally,
+}
+
+/// The inputs for measuring when the upgrade is vulnerable to a fault.
+pub(crate) struct WindowOptions<'a> {
+    pub(crate) runner: FaultRunner<'a>,
+    /// Every fault kind on every target.
+    pub(crate) aimed: &'a [Aimed],
+    /// The violations of the earlier stages.
+    pub(crate) found: &'a Violations,
+    /// When the upgrade ends without faults, with one seed.
+    pub(crate) end: Time,
+    /// The number of runs to divide among the combinations of fault kind and target class.
+    pub(crate) budget: u64,
+    /// The most runs for each combination of fault kind and target class.
+    pub(crate) runs_max: u64,
+}
+
+/// Measures the periods in which a fault causes a violation, for as many violations as the time budget allows.
+pub(crate) fn measure(asked: &WindowOptions<'_>, crew: &mut BatchRunner<'_, '_>) -> Result<VulnerableWindows, Failed> {
+    // Other seeds take up to an estimated tenth longer. A fault after the end of the upgrade causes no violation.
+    let mut windows =
+        VulnerableWindows { period: asked.end.since(Time::ZERO) * 11 / 10, ..VulnerableWindows::default() };
+    let mut sum = Sum::default();
+    none_if_timed_out(sample_and_search(&mut windows, &mut sum, asked, crew))?;
+    Ok(VulnerableWindows { tally: sum.finish(), ..windows })
+}
+
+fn sample_and_search(
+    windows: &mut VulnerableWindows,
+    sum: &mut Sum,
+    asked: &WindowOptions<'_>,
+    crew: &mut BatchRunner<'_, '_>,
+) -> Result<(), Failed> {
+    let singles = asked.found.groups.iter().filter(|group| group.key.faults == 1);
+    let strata: BTreeSet<Stratum> = singles.map(|group| Stratum::of(&group.key)).collect();
+    let runs = (asked.budget / strata.len().max(1) as u64).max(MIN_RUNS_PER_STRATUM).min(asked.runs_max);
+    let total = runs * strata.len() as u64;
+    for (done, stratum) in (0..).step_by(runs as usize).zip(strata) {
+        let targets = stratum_targets(asked.aimed, &stratum);
+        let mut sampled = StratumSample { targets: targets.len() as u64, runs, ..StratumSample::default() };
+        let name = format!("{}/{}", stratum.kind, if stratum.control_plane { "control-plane" } else { "other" });
+        let period_ms = windows.period.as_nanos() / 1_000_000;
+        let one = |index: &u64| {
+            let mut draw = Draws::new(index + 1, 1).at(0, Name::new(WINDOW_BATCH_PREFIX).with(Name::new(&name)), 0);
+            let at = time_from_millis((index * period_ms + draw.below(period_ms.max(1))) / runs);
+            let aimed = targets[draw.below(targets.len() as u64) as usize];
+            asked.runner.run(index + 1, &[(aimed.when(Trigger::At(at)), at)])
+        };
+        for from in (0..runs).step_by(RUNS_PER_BATCH as usize).filter(|_| !targets.is_empty()) {
+            crew.report_progress(progress::WINDOWS_STAGE, done + from, total);
+            let indices: Vec<u64> = (from..runs.min(from + RUNS_PER_BATCH)).collect();
+            let batch =
+                run_batch(&format!("{name}/{from}"), crew, |crew| aggregate_runs(crew.map_parallel(&indices, one)))?;
+            sum.add_tally(&batch.tally);
+            sampled.violations.add(&batch.violations);
+        }
+        windows.strata.insert(stratum, sampled);
+    }
+    let was_hit = |group: &&ViolationGroup| {
+        let sampled = windows.strata.get(&Stratum::of(&group.key));
+        group.key.faults != 1 || sampled.is_some_and(|sampled| sampled.violations.group(&group.key).is_some())
+    };
+    let missed = group_by_mechanism(asked.found).into_iter().filter(|(_, groups)| !groups.iter().any(was_hit));
+    let missed: Vec<&ViolationGroup> =
+        missed.filter_map(|(_, groups)| groups.first().copied()).take(MAX_EDGE_SEARCHES).collect();
+    for (number, group) in missed.into_iter().enumerate() {
+        let batch = run_batch(&format!("search/{number}"), crew, |_| search_window_edges(asked, group))?;
+        sum.add_tally(&batch.tally);
+        let [first, last] = batch.violations.group(&group.key).map_or([group.worst.at_ns; 2], |found| found.between_ns);
+        let length = last.max(group.worst.at_ns) - first.min(group.worst.at_ns);
+        // Injection times are whole milliseconds, so that is the shortest measurable vulnerable period.
+        windows.searched.insert(group.key.clone(), Span::nanos(length).max(Span::millis(1)));
+    }
+    Ok(())
+}
+
+fn run_batch(
+    name: &str,
+    crew: &mut BatchRunner<'_, '_>,
+    run: impl FnOnce(&BatchRunner<'_, '_>) -> Result<BatchResult, Failed>,
+) -> Result<BatchResult, Failed> {
+    if crew.check_time_budget() {
+        Err(Failed::Over)
+    } else {
+        crew.run_or_load_batch((&format!("{WINDOW_BATCH_PREFIX}{name}"), 0), run)
+    }
+}
+
+fn stratum_targets(aimed: &[Aimed], stratum: &Stratum) -> Vec<Aimed> {
+    let belongs = |aimed: &&Aimed| {
+        aimed.kind.entry.name == stratum.kind && matches!(aimed.target, Target::Master(_)) == stratum.control_plane
+    };
+    aimed.iter().filter(belongs).copied().collect()
+}
+
+/// Moves the fault of the group's worst run earlier and later until the violation disappears.
+fn search_window_edges(asked: &WindowOptions<'_>, group: &ViolationGroup) -> Result<BatchResult, Failed> {
+    let (example, spec, mut sum) = (&group.worst, &asked.runner.plan.spec, Sum::default());
+    let label = example.faults.iter().flatten().find(|(key, _)| key == "target").map(|(_, it)| it.trim_matches('"'));
+    let is_target = |aimed: &Aimed| aimed.target.label(spec) == label.unwrap_or_default();
+    let Some(aimed) = stratum_targets(asked.aimed, &Stratum::of(&group.key)).into_iter().find(is_target) else {
+        return Ok(sum.into_batch());
+    };
+    for direction in [-1, 1] {
+        let mut violates = |distance_ms: u64| {
+            let at =
+                time_from_millis((example.at_ns / 1_000_000).saturating_add_signed(direction * distance_ms as i64));
+            let seen = asked.runner.run(example.seed, &[(aimed.when(Trigger::At(at)), at)])?;
+            let violates = seen.has_violation(&group.key);
+            sum.add(seen);
+            Ok::<bool, Failed>(violates)
+        };
+        let (mut inside, mut outside) = (0, None);
+        for step in EDGE_SEARCH_STEPS_MS {
+            if !violates(step)? {
+                outside = Some(step);
+                break;
+            }
+            inside = step;
+        }
+        let Some(mut outside) = outside else { continue };
+        for _ in 0..BISECTIONS {
+            let middle = u64::midpoint(inside, outside);
+            *(if violates(middle)? { &mut inside } else { &mut outside }) = middle;
+        }
+    }
+    Ok(sum.into_batch())
+}
+
+fn time_from_millis(count: u64) -> Time {
+    Time::ZERO + Span::millis(count)
+}

@@ -1,0 +1,253 @@
+//! Minimizes a run that refutes an upgrade plan, and writes it as a standalone scenario.
+
+use std::fmt;
+use std::sync::atomic::AtomicBool;
+
+use serde::Serialize;
+
+use super::edit;
+use super::shrink::Minimizer;
+use crate::base::Span;
+use crate::config::printed::document;
+use crate::config::{Table, Value};
+use crate::observe::laws::{self, Completion};
+use crate::observe::tell;
+use crate::observe::trace::Trace;
+use crate::prove::assess::classify::Classifier;
+use crate::prove::assess::risk::format_fault_keys;
+use crate::prove::explain;
+use crate::prove::stored::batch::{Failed, catch_failure};
+use crate::prove::stored::tally::{FaultKeys, Witness};
+use crate::scenario::Scenario;
+use crate::sim::{self, Finished, Watch};
+
+/// The smallest run found that refutes an upgrade plan.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct Counterexample {
+    /// The TOML scenario that replays the run.
+    pub scenario: String,
+    /// The seed with which to replay the scenario.
+    pub seed: u64,
+    /// The number of injected faults that the violation needs.
+    pub faults: usize,
+    /// The name of the violated invariant.
+    pub law: String,
+    /// Time of the violation, in seconds since the start of the run.
+    pub at_s: f64,
+    /// The violation in one sentence.
+    pub message: String,
+    /// The causal chain as indented lines, root cause first.
+    pub chain: Vec<String>,
+    /// The trace events shortly before and after the violation.
+    pub transcript: Vec<String>,
+    /// The minimization steps that were applied, one per line.
+    pub shrunk: Vec<String>,
+    /// The number of runs that minimization took.
+    pub tries: u64,
+    /// The run's digest.
+    pub digest: String,
+    /// The failing run of the original scenario, before minimization.
+    pub plans_own: PlansOwn,
+}
+
+impl fmt::Display for Counterexample {
+    /// Writes the violation, its causal chain and the scenario that replays it.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "invariant {} violated at {:.3} s with seed {}: {}", self.law, self.at_s, self.seed, self.message)?;
+        self.chain.iter().try_for_each(|line| writeln!(f, "  {line}"))?;
+        write!(f, "\n{}", self.scenario)
+    }
+}
+
+/// A failing run of the original scenario, before minimization.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct PlansOwn {
+    /// The seed of the run.
+    pub seed: u64,
+    /// The injected faults, one per line.
+    pub faults: Vec<String>,
+    /// The violation in one sentence.
+    pub message: String,
+    /// The causal chain as indented lines, root cause first.
+    pub chain: Vec<String>,
+    /// The time at risk that the same faults cause without an upgrade, in seconds. `None` if it was not measured or
+    /// never ends.
+    pub ordinary_s: Option<f64>,
+}
+
+/// The number of transcript lines before and after the violation.
+const TRANSCRIPT_LINES: (usize, usize) = (12, 3);
+
+/// Builds the counterexample for `witness`, and minimizes it if `small` is set and time allows. `asked` is the original
+/// scenario, and `held` has the objective for the witness's number of faults.
+pub(in crate::prove) fn build_counterexample(
+    (asked, mut held): (&Scenario, Scenario),
+    classifier: Option<&Classifier>,
+    witness: &Witness,
+    (small, stop, over): (bool, &AtomicBool, &dyn Fn() -> bool),
+) -> Result<Counterexample, Failed> {
+    if let (Some(classifier), Some(cost)) = (classifier, &witness.ordinary) {
+        let at_risk = (witness.law == laws::NO_EXPOSURE).then_some(Span::nanos(witness.exposed_ns));
+        held.objective = classifier.replay_objective(cost, at_risk);
+    }
+    let plan = &held;
+    let table = with_faults(plan, &witness.faults);
+    let own = plan.table.get("fault").map_or(0, |faults| match &faults.kind {
+        crate::config::ValueKind::Array(items) => items.len(),
+        _ => 0,
+    });
+    let calm = (classifier, objective_table(asked));
+    let mut shrink = Minimizer::new((&plan.name, &plan.own), table, (witness.seed, &witness.law), (own, calm), stop);
+    let mut finished = replay_with_trace(&shrink, witness, (stop, over))?;
+    let chain = shrink.record_original(&finished);
+    // A run that does not fail when replayed from a file is left unminimized. This should not happen.
+    if chain.is_some() && small {
+        match shrink.minimize() {
+            Err(Failed::Stopped) if over() => {}
+            ended => ended?,
+        }
+    }
+    if !shrink.applied_steps().is_empty() {
+        finished = replay_with_trace(&shrink, witness, (stop, over))?;
+    }
+    let plans_own = PlansOwn {
+        seed: witness.seed,
+        faults: witness.faults.iter().map(format_fault_keys).collect(),
+        message: witness.message.clone(),
+        chain: chain.unwrap_or_default(),
+        ordinary_s: witness.ordinary.as_ref().filter(|cost| !cost.lasts).map(|cost| cost.exposed as f64 / 1e9),
+    };
+    assemble_counterexample(plan, (&shrink, &finished), witness, plans_own)
+}
+
+/// The scenario's TOML table with these faults appended and its objective written out explicitly.
+pub fn with_faults(plan: &Scenario, faults: &[FaultKeys]) -> Table {
+    let mut table = plan.table.clone();
+    // Drop the list of assumed values, so that a replay simulates exactly these values.
+    edit::remove(&mut table, &edit::key_path(&[crate::scenario::assumed::ASSUMED]));
+    edit::set(&mut table, "name", edit::text(&plan.name));
+    edit::set(&mut table, "objective", objective_table(plan));
+    let mut all: Vec<Value> = match table.get("fault").map(|value| &value.kind) {
+        Some(crate::config::ValueKind::Array(items)) => items.clone(),
+        Some(_) | None => Vec::new(),
+    };
+    all.extend(faults.iter().map(|keys| edit::parse_table(keys)));
+    if !all.is_empty() {
+        edit::set(&mut table, "fault", edit::array(all));
+    }
+    table
+}
+
+/// A scenario's objective as a TOML table.
+fn objective_table(plan: &Scenario) -> Value {
+    let objective = &plan.objective;
+    let any = || edit::text("any");
+    let count = |most: Option<u64>| most.map_or_else(any, |most| edit::number(most as i64));
+    let span = |most: Option<Span>| most.map_or_else(any, |most| edit::text(&most.to_string()));
+    let laws = objective.laws.iter().map(|law| edit::text(law)).collect();
+    let completion = match objective.completion {
+        Completion::MustComplete => "must-complete",
+        Completion::MayStopSafely => "may-stop-safely",
+    };
+    let mut keys = vec![
+        ("max_lost", count(objective.max_lost)),
+        ("max_exposed", span(objective.max_exposed)),
+        ("quorum_breaks", count(objective.quorum_breaks)),
+        ("max_api_gap", span(objective.max_api_gap)),
+        ("max_api_degraded", span(objective.max_api_degraded)),
+        ("completion", edit::text(completion)),
+        ("laws", edit::array(laws)),
+    ];
+    keys.extend(plan.max_duration.map(|most| ("max_duration", span(Some(most)))));
+    edit::table(keys)
+}
+
+/// Replays the current counterexample with a trace. Completes even if the time budget has run out.
+fn replay_with_trace(
+    shrink: &Minimizer<'_>,
+    witness: &Witness,
+    (stop, over): (&AtomicBool, &dyn Fn() -> bool),
+) -> Result<Finished, Failed> {
+    let plan = shrink.parse_scenario(shrink.table()).map_err(|refused| replay_error(witness, refused.to_string()))?;
+    let run = |stop| {
+        let watch = Watch { trace: true, stop, ..Watch::default() };
+        catch_failure(shrink.seed(), || witness.faults.clone(), || sim::run(&plan, shrink.seed(), watch))
+    };
+    match run(Some(stop)) {
+        Err(Failed::Stopped) if over() => run(None),
+        ran => ran,
+    }
+}
+
+fn replay_error(witness: &Witness, why: String) -> Failed {
+    Failed::Broken { why, seed: witness.seed, faults: witness.faults.clone(), never_healthy: false }
+}
+
+fn assemble_counterexample(
+    plan: &Scenario,
+    (shrink, finished): (&Minimizer<'_>, &Finished),
+    witness: &Witness,
+    plans_own: PlansOwn,
+) -> Result<Counterexample, Failed> {
+    let reason = finished.outcome.reasons.iter().find(|reason| reason.law == witness.law);
+    let Some(reason) = reason else {
+        let what = "a run resumed from a snapshot differs from the same run replayed from the start";
+        return Err(replay_error(
+            witness,
+            format!("{what} (digests {} and {})", witness.digest, finished.outcome.digest),
+        ));
+    };
+    let chain = explain::reason(finished, reason);
+    let about = format!("{} (scenario {})", reason.message, plan.name);
+    Ok(Counterexample {
+        scenario: scenario_file(&about, shrink),
+        seed: shrink.seed(),
+        faults: shrink.injected_fault_count(),
+        law: reason.law.clone(),
+        at_s: reason.at_s,
+        message: reason.message.clone(),
+        chain,
+        transcript: transcript(finished, reason.at_s),
+        shrunk: shrink.applied_steps().to_vec(),
+        tries: shrink.run_count(),
+        digest: finished.outcome.digest.clone(),
+        plans_own,
+    })
+}
+
+/// The counterexample's scenario file, with a header comment on what it shows and how to replay it.
+fn scenario_file(about: &str, shrink: &Minimizer<'_>) -> String {
+    let mut text = String::from("# Counterexample scenario, found and minimized by `rollproof prove`.\n#\n");
+    for line in crate::config::escaped(about).split('\n') {
+        text.push_str(&format!("# {line}\n"));
+    }
+    text.push_str(&format!("# To replay it, pass this file to `rollproof run` with --seed {}.\n\n", shrink.seed()));
+    text.push_str(&document(shrink.table()));
+    text
+}
+
+/// The trace events around `at_s`, without the frequent ones such as kube-proxy syncs and probe results.
+fn transcript(finished: &Finished, at_s: f64) -> Vec<String> {
+    let Some(trace) = &finished.trace else { return Vec::new() };
+    let line = |place: usize| {
+        let record = &trace.records[place];
+        format!("{} {}", record.at, tell::fact(&record.fact, &trace.names))
+    };
+    let (before, after): (Vec<usize>, Vec<usize>) =
+        notable_records(trace).into_iter().partition(|place| trace.records[*place].at.secs_f64() <= at_s);
+    let from = before.len().saturating_sub(TRANSCRIPT_LINES.0);
+    before[from..].iter().chain(after.iter().take(TRANSCRIPT_LINES.1)).map(|place| line(*place)).collect()
+}
+
+fn notable_records(trace: &Trace) -> Vec<usize> {
+    use crate::world::messages::fact::Fact;
+    let tells = |place: &usize| {
+        let fact = &trace.records[*place].fact;
+        !matches!(
+            fact,
+            Fact::RulesProgrammed { .. } | Fact::Probed { .. } | Fact::Exposed { .. } | Fact::ApiFailed { .. }
+        )
+    };
+    (0..trace.records.len()).filter(tells).collect()
+}

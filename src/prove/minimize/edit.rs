@@ -1,0 +1,137 @@
+//! Edits a scenario's parsed TOML table, for example to minimize a counterexample.
+
+use crate::config::{Diagnostics, Key, Place, Sources, Table, Value, ValueKind, parse};
+
+/// A TOML string without a source location.
+pub(crate) fn text(text: &str) -> Value {
+    Value { kind: ValueKind::String(text.to_owned()), place: Place::Nowhere }
+}
+
+/// A TOML integer without a source location.
+pub(crate) fn number(number: i64) -> Value {
+    Value { kind: ValueKind::Integer(number), place: Place::Nowhere }
+}
+
+/// A TOML array without a source location.
+pub(crate) fn array(items: Vec<Value>) -> Value {
+    Value { kind: ValueKind::Array(items), place: Place::Nowhere }
+}
+
+/// A TOML table without a source location.
+pub(crate) fn table(entries: Vec<(&str, Value)>) -> Value {
+    let key = |name: &str| Key { name: name.to_owned(), place: Place::Nowhere };
+    let entries = entries.into_iter().map(|(name, value)| (key(name), value)).collect();
+    Value { kind: ValueKind::Table(Table { entries, place: Place::Nowhere }), place: Place::Nowhere }
+}
+
+/// Builds a table without source locations from keys and their values as TOML text.
+pub(crate) fn parse_table(keys: &[(String, String)]) -> Value {
+    let text: String = keys.iter().map(|(key, value)| format!("{key} = {value}\n")).collect();
+    let (mut sources, problems) = (Sources::new(), Diagnostics::new());
+    let id = sources.add("a fault of a proof", &text);
+    let read = parse(&sources, id, &problems);
+    without_locations(&Value { kind: ValueKind::Table(read), place: Place::Nowhere })
+}
+
+/// A copy of the value without source locations, which would refer to generated text.
+fn without_locations(value: &Value) -> Value {
+    match &value.kind {
+        ValueKind::Array(items) => array(items.iter().map(without_locations).collect()),
+        ValueKind::Table(inner) => {
+            table(inner.entries.iter().map(|(key, value)| (key.name.as_str(), without_locations(value))).collect())
+        }
+        kind => Value { kind: kind.clone(), place: Place::Nowhere },
+    }
+}
+
+/// One segment of a path into a TOML document: a table key or an array index.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum PathSegment {
+    Key(String),
+    Index(usize),
+}
+
+/// Builds a path from table keys.
+pub(crate) fn key_path(names: &[&str]) -> Vec<PathSegment> {
+    names.iter().map(|name| PathSegment::Key((*name).to_owned())).collect()
+}
+
+fn child_mut<'t>(value: &'t mut Value, step: &PathSegment) -> Option<&'t mut Value> {
+    match (&mut value.kind, step) {
+        (ValueKind::Table(table), PathSegment::Key(key)) => table.get_mut(key),
+        (ValueKind::Array(items), PathSegment::Index(index)) => items.get_mut(*index),
+        _ => None,
+    }
+}
+
+/// A mutable reference to the value at a path.
+pub(crate) fn get_mut<'t>(root: &'t mut Table, path: &[PathSegment]) -> Option<&'t mut Value> {
+    let (PathSegment::Key(first), rest) = path.split_first()? else { return None };
+    rest.iter().try_fold(root.get_mut(first)?, |value, step| child_mut(value, step))
+}
+
+/// Inserts or replaces a top-level key.
+pub(crate) fn set(root: &mut Table, key: &str, value: Value) {
+    match root.get_mut(key) {
+        Some(old) => *old = value,
+        None => root.entries.push((Key { name: key.to_owned(), place: Place::Nowhere }, value)),
+    }
+}
+
+/// Sets a key in the table at `path`. Returns `false` if there is no table there.
+pub(crate) fn set_in(root: &mut Table, path: &[PathSegment], key: &str, value: Value) -> bool {
+    if path.is_empty() {
+        set(root, key, value);
+        return true;
+    }
+    let Some(ValueKind::Table(table)) = get_mut(root, path).map(|value| &mut value.kind) else { return false };
+    set(table, key, value);
+    true
+}
+
+/// Removes the value at a path, and returns whether it existed.
+pub(crate) fn remove(root: &mut Table, path: &[PathSegment]) -> bool {
+    let Some((last, before)) = path.split_last() else { return false };
+    let drop_key = |table: &mut Table, key: &str| {
+        let count = table.entries.len();
+        table.entries.retain(|(name, _)| name.name != key);
+        table.entries.len() < count
+    };
+    match (last, before.is_empty()) {
+        (PathSegment::Key(key), true) => drop_key(root, key),
+        (step, _) => match (get_mut(root, before).map(|value| &mut value.kind), step) {
+            (Some(ValueKind::Table(table)), PathSegment::Key(key)) => drop_key(table, key),
+            (Some(ValueKind::Array(items)), PathSegment::Index(index)) if *index < items.len() => {
+                items.remove(*index);
+                true
+            }
+            _ => false,
+        },
+    }
+}
+
+/// The paths of the entries of the table or array at `path`.
+pub(crate) fn child_paths(root: &Table, path: &[PathSegment]) -> Vec<Vec<PathSegment>> {
+    let mut copy = root.clone();
+    let deeper = |step: PathSegment| path.iter().cloned().chain([step]).collect::<Vec<PathSegment>>();
+    match get_mut(&mut copy, path).map(|value| &value.kind) {
+        Some(ValueKind::Table(table)) => table.names().map(|name| deeper(PathSegment::Key(name.to_owned()))).collect(),
+        Some(ValueKind::Array(items)) => (0..items.len()).map(|index| deeper(PathSegment::Index(index))).collect(),
+        Some(_) | None => Vec::new(),
+    }
+}
+
+/// Formats a path, such as `app.web.replicas` or `node_pool[1].count`.
+pub(crate) fn format_path(path: &[PathSegment]) -> String {
+    let mut text = String::new();
+    for step in path {
+        match step {
+            PathSegment::Key(key) => {
+                text.push_str(if text.is_empty() { "" } else { "." });
+                text.push_str(key);
+            }
+            PathSegment::Index(index) => text.push_str(&format!("[{index}]")),
+        }
+    }
+    text
+}

@@ -1,0 +1,549 @@
+//! Minimizes a failing run: fewer and simpler faults, a smaller cluster, less load and rounder times.
+//!
+//! A smaller run is accepted only if it shows the same problem. It must violate the same invariant through the same
+//! causes, and do more harm than its faults do without an upgrade. If the original holds without the faults, so must
+//! the smaller run.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use super::edit::{self, PathSegment, key_path};
+use crate::base::{Id, Time};
+use crate::config::{Table, Value, ValueKind};
+use crate::fault::CATALOG;
+use crate::observe::laws;
+use crate::prove::assess::classify::Classifier;
+use crate::prove::explain;
+use crate::prove::stored::batch::{Failed, catch_failure};
+use crate::scenario::{self, Own, Refused, Scenario};
+use crate::sim::outcome::{Reason, Verdict};
+use crate::sim::{self, Finished, Outcome, Watch};
+
+/// Separates the new value from the old one in the description of a shrinking step.
+const INSTEAD_OF: &str = " instead of ";
+
+/// The most runs that minimization may take.
+const MAX_RUNS: u64 = 600;
+/// The most simulation events over all minimization runs. This is a few seconds of work, whatever the cluster's size.
+const MAX_TOTAL_EVENTS: u64 = 8_000_000;
+/// Above this number of workloads, minimization removes them in chunks rather than one by one.
+const BULK_REMOVAL_THRESHOLD: usize = 8;
+
+/// Fault kinds from the smallest blast radius to the largest: a process, a pod, a node, a zone.
+const KINDS_BY_BLAST_RADIUS: [&str; 12] = [
+    "etcd-member-stop",
+    "api-server-crash",
+    "controller-manager-crash",
+    "scheduler-crash",
+    "pod-crash",
+    "pod-delete",
+    "sandbox-crash",
+    "kubelet-restart",
+    "kube-proxy-restart",
+    "node-link-cut",
+    "node-power-off",
+    "zone-outage",
+];
+
+/// The state of minimizing a failing run.
+pub(crate) struct Minimizer<'s> {
+    name: String,
+    table: Table,
+    /// The custom invariants, strategies and fault kinds, which are not in the TOML table.
+    program: Own,
+    seed: u64,
+    law: String,
+    /// The number of faults in the original scenario. They precede the proof's faults and are never changed.
+    own: usize,
+    tries: u64,
+    events: u64,
+    done: Vec<String>,
+    /// The number of steps in `done` that were merged into an earlier step.
+    joined: usize,
+    /// The most common cause of lost requests in the original failing run, if it lost any.
+    mechanism: Option<String>,
+    /// The first and last line of the original run's causal chain, without names and times.
+    ends: Option<[String; 2]>,
+    /// Compares runs with control runs (same faults, no upgrade). `calm` is the fault-free objective, and `holds` is
+    /// whether the original scenario meets that objective.
+    classifier: Option<&'s Classifier>,
+    calm: Value,
+    holds: bool,
+    /// The cancellation flag.
+    stop: &'s AtomicBool,
+}
+
+/// The cause of most of the lost requests in a run.
+fn main_loss_cause(outcome: &Outcome) -> Option<String> {
+    let mut most: Option<(&String, u64)> = None;
+    for (cause, lost) in &outcome.requests.by_cause {
+        if most.is_none_or(|(_, least)| *lost > least) {
+            most = Some((cause, *lost));
+        }
+    }
+    most.map(|(cause, _)| cause.clone())
+}
+
+/// The first and last line of a causal chain, normalized for comparison. Drops words with digits (names and times) and
+/// the fault kind after a colon, because a simpler fault may have the same effect.
+fn chain_ends(chain: &[String]) -> Option<[String; 2]> {
+    let plain = |line: &String| {
+        let told = line.split(':').next().unwrap_or_default();
+        let words = told.split_whitespace().filter(|word| !word.contains(|letter: char| letter.is_ascii_digit()));
+        words.collect::<Vec<_>>().join(" ")
+    };
+    Some([plain(chain.first()?), plain(chain.last()?)])
+}
+
+impl<'s> Minimizer<'s> {
+    pub(crate) fn new(
+        plan: (&str, &Own),
+        table: Table,
+        (seed, law): (u64, &str),
+        (own, (classifier, calm)): (usize, (Option<&'s Classifier>, Value)),
+        stop: &'s AtomicBool,
+    ) -> Minimizer<'s> {
+        Minimizer {
+            name: plan.0.to_owned(),
+            table,
+            program: plan.1.clone(),
+            seed,
+            law: law.to_owned(),
+            own,
+            tries: 0,
+            events: 0,
+            done: Vec::new(),
+            joined: 0,
+            mechanism: None,
+            ends: None,
+            classifier,
+            calm,
+            holds: false,
+            stop,
+        }
+    }
+
+    /// Parses a table as a scenario, with the custom extensions.
+    pub(crate) fn parse_scenario(&self, table: &Table) -> Result<Scenario, Refused> {
+        scenario::from_table(&self.name, table.clone(), &self.program)
+    }
+
+    pub(crate) const fn table(&self) -> &Table {
+        &self.table
+    }
+
+    pub(crate) const fn seed(&self) -> u64 {
+        self.seed
+    }
+
+    pub(crate) fn applied_steps(&self) -> &[String] {
+        &self.done
+    }
+
+    pub(crate) const fn run_count(&self) -> u64 {
+        self.tries
+    }
+
+    /// The number of faults that the proof injected and that are still present.
+    pub(crate) fn injected_fault_count(&self) -> usize {
+        edit::child_paths(&self.table, &key_path(&["fault"])).len() - self.own
+    }
+
+    fn is_budget_spent(&self) -> bool {
+        self.tries >= MAX_RUNS || self.events >= MAX_TOTAL_EVENTS
+    }
+
+    /// Records the original failing run, which must have a trace. Returns its causal chain, or `None` if it does not
+    /// violate the invariant.
+    pub(crate) fn record_original(&mut self, found: &Finished) -> Option<Vec<String>> {
+        (self.tries, self.events) = (1, found.outcome.events);
+        (self.mechanism, self.ends) = (main_loss_cause(&found.outcome), chain_ends(&self.causal_chain(found)));
+        self.violation(&found.outcome).map(|reason| explain::reason(found, reason))
+    }
+
+    /// The causal chain that led to the violation.
+    fn causal_chain(&self, finished: &Finished) -> Vec<String> {
+        let told = |reason| explain::indented_lines(&explain::onset_chain(finished, reason));
+        self.violation(&finished.outcome).map(told).unwrap_or_default()
+    }
+
+    /// The violation of the invariant being minimized, if the outcome has one.
+    fn violation<'o>(&self, outcome: &'o Outcome) -> Option<&'o Reason> {
+        outcome.reasons.iter().find(|reason| outcome.verdict == Verdict::Refuted && reason.law == self.law)
+    }
+
+    /// Whether the candidate's causal chain starts and ends like that of the original run.
+    fn has_same_causes(&mut self, table: &Table) -> Result<bool, Failed> {
+        let Ok(plan) = self.parse_scenario(table) else { return Ok(false) };
+        let watch = Watch { trace: true, stop: Some(self.stop), ..Watch::default() };
+        let finished = catch_failure(self.seed, Vec::new, || sim::run(&plan, self.seed, watch))?;
+        self.events += finished.outcome.events;
+        Ok(chain_ends(&self.causal_chain(&finished)) == self.ends)
+    }
+
+    /// Whether the candidate meets the fault-free objective once the proof's faults are removed.
+    fn holds_without_faults(&mut self, table: &Table) -> Result<bool, Failed> {
+        let mut calm = table.clone();
+        for fault in edit::child_paths(table, &key_path(&["fault"])).iter().skip(self.own).rev() {
+            edit::remove(&mut calm, fault);
+        }
+        edit::set(&mut calm, "objective", self.calm.clone());
+        Ok(self.simulate(&calm)?.is_some_and(|outcome| outcome.verdict == Verdict::Holds))
+    }
+
+    /// Whether the run still refutes the plan when it is compared with the same faults in the smaller cluster without
+    /// an upgrade.
+    fn exceeds_control_runs(&self, table: &Table, outcome: &Outcome) -> Result<bool, Failed> {
+        let (Some(classifier), Ok(plan)) = (self.classifier, self.parse_scenario(table)) else { return Ok(true) };
+        let injected = |index: usize| {
+            let injection = outcome.impact.injections.iter().find(|(fault, _)| fault.index() == index);
+            injection.map_or(Time::ZERO, |(_, at)| *at)
+        };
+        let faults: Vec<_> =
+            plan.faults.iter().enumerate().skip(self.own).map(|(index, fault)| (fault, injected(index))).collect();
+        let mut outcome = outcome.clone();
+        let classifier = classifier.for_minimized(&plan);
+        catch_failure(self.seed, Vec::new, || classifier.classify(&mut outcome, &faults, self.stop))?;
+        Ok(self.violates(&outcome))
+    }
+
+    /// Whether the main loss cause equals that of the original run. Always true for invariants that are not about
+    /// requests.
+    fn has_same_loss_cause(&self, outcome: &Outcome) -> bool {
+        !matches!(self.law.as_str(), laws::NO_LOSS | laws::NO_EXPOSURE)
+            || self.mechanism.is_none()
+            || main_loss_cause(outcome) == self.mechanism
+    }
+
+    /// Simulates a candidate. Returns `None` if it is invalid, never becomes healthy or hits a simulator error.
+    fn simulate(&mut self, table: &Table) -> Result<Option<Outcome>, Failed> {
+        if self.stop.load(Ordering::Relaxed) {
+            return Err(Failed::Stopped);
+        }
+        self.tries += 1;
+        let Ok(plan) = self.parse_scenario(table) else { return Ok(None) };
+        let watch = Watch { stop: Some(self.stop), ..Watch::default() };
+        match catch_failure(self.seed, Vec::new, || sim::run(&plan, self.seed, watch)) {
+            Ok(finished) => {
+                self.events += finished.outcome.events;
+                Ok(Some(finished.outcome))
+            }
+            Err(Failed::Stopped) => Err(Failed::Stopped),
+            Err(_) => Ok(None),
+        }
+    }
+
+    fn violates(&self, outcome: &Outcome) -> bool {
+        self.violation(outcome).is_some()
+    }
+
+    /// The candidate's outcome, if it violates the same invariant with the same main loss cause.
+    fn failing_outcome(&mut self, table: &Table) -> Result<Option<Outcome>, Failed> {
+        let outcome = self.simulate(table)?;
+        Ok(outcome.filter(|outcome| self.violates(outcome) && self.has_same_loss_cause(outcome)))
+    }
+
+    /// Whether every injected fault is necessary: if any one fault is removed, the invariant holds.
+    fn needs_every_fault(&mut self, table: &Table) -> Result<bool, Failed> {
+        let faults = edit::child_paths(table, &key_path(&["fault"]));
+        for fault in &faults[self.own.min(faults.len())..] {
+            let mut without = table.clone();
+            edit::remove(&mut without, fault);
+            let outcome = self.simulate(&without)?;
+            if outcome.is_none_or(|outcome| self.violates(&outcome)) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Adopts the candidate if it fails in the same way, and returns whether it did.
+    fn try_candidate(&mut self, table: Table, what: String) -> Result<bool, Failed> {
+        if self.is_budget_spent() {
+            return Ok(false);
+        }
+        let Some(outcome) = self.failing_outcome(&table)? else { return Ok(false) };
+        let is_same = self.needs_every_fault(&table)?
+            && (!self.holds || self.injected_fault_count() == 0 || self.holds_without_faults(&table)?)
+            && self.exceeds_control_runs(&table, &outcome)?
+            && self.has_same_causes(&table)?;
+        if !is_same {
+            return Ok(false);
+        }
+        self.table = table;
+        self.done.push(what);
+        Ok(true)
+    }
+
+    /// Merges the last step into an earlier one for the same key, so that only the original and final values are
+    /// reported.
+    fn merge_last_step(&mut self, key: &str) {
+        let Some((last, before)) = self.done.split_last() else { return };
+        let Some(place) = before.iter().position(|what| what.starts_with(key)) else { return };
+        let first = before[place].split(INSTEAD_OF).last().unwrap_or_default();
+        let size = last.split(INSTEAD_OF).next().unwrap_or_default();
+        self.done[place] = format!("{size}{INSTEAD_OF}{first}");
+        self.done.pop();
+        self.joined += 1;
+    }
+
+    /// Applies all minimization passes until none makes progress or the budget is spent.
+    pub(crate) fn minimize(&mut self) -> Result<(), Failed> {
+        if self.is_budget_spent() {
+            return Ok(());
+        }
+        self.holds = self.injected_fault_count() > 0 && self.holds_without_faults(&self.table.clone())?;
+        self.remove_faults()?;
+        self.bulk_remove_workloads()?;
+        self.simplify_faults()?;
+        loop {
+            let before = self.done.len() + self.joined;
+            self.shrink_cluster()?;
+            self.shrink_load()?;
+            if self.done.len() + self.joined == before || self.is_budget_spent() {
+                break;
+            }
+        }
+        self.round_fault_times()
+    }
+
+    fn remove_faults(&mut self) -> Result<(), Failed> {
+        let mut index = self.own;
+        while self.injected_fault_count() > 0 && index < self.own + self.injected_fault_count() {
+            let mut table = self.table.clone();
+            edit::remove(&mut table, &[key_path(&["fault"]), vec![PathSegment::Index(index)]].concat());
+            // `try_candidate` would require every remaining fault to be necessary, which this pass has yet to
+            // establish.
+            if let Some(outcome) = self.failing_outcome(&table)?
+                && (self.injected_fault_count() > 1 || !self.holds)
+                && self.exceeds_control_runs(&table, &outcome)?
+            {
+                self.table = table;
+                self.done.push("removed an unnecessary fault".to_owned());
+            } else {
+                index += 1;
+            }
+        }
+        Ok(())
+    }
+
+    /// The table paths of the faults that the proof injected.
+    fn injected_fault_paths(&self) -> Vec<Vec<PathSegment>> {
+        edit::child_paths(&self.table, &key_path(&["fault"])).split_off(self.own)
+    }
+
+    fn simplify_faults(&mut self) -> Result<(), Failed> {
+        for fault in self.injected_fault_paths() {
+            let Some(kind) = self.text_at(&fault, "kind") else { continue };
+            // Custom fault kinds have no known simpler kind.
+            if !CATALOG.iter().any(|known| known.entry.name == kind) {
+                continue;
+            }
+            let rank = KINDS_BY_BLAST_RADIUS
+                .iter()
+                .position(|simpler| *simpler == kind)
+                .unwrap_or(KINDS_BY_BLAST_RADIUS.len());
+            for simpler in &KINDS_BY_BLAST_RADIUS[..rank] {
+                let mut table = self.table.clone();
+                edit::set_in(&mut table, &fault, "kind", edit::text(simpler));
+                if self.try_candidate(table, format!("{simpler} instead of {kind}"))? {
+                    break;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// While there are many workloads, tries to remove half of them at a time, then a quarter, and so on.
+    fn bulk_remove_workloads(&mut self) -> Result<(), Failed> {
+        let apps = |table: &Table| edit::child_paths(table, &key_path(&["app"]));
+        let (all, told) = (apps(&self.table).len(), self.done.len());
+        let mut size = all.div_ceil(2);
+        while size > 1 && apps(&self.table).len() > BULK_REMOVAL_THRESHOLD {
+            for some in apps(&self.table).rchunks(size) {
+                let mut table = self.table.clone();
+                some.iter().for_each(|app| _ = edit::remove(&mut table, app));
+                let what = format!("removed {} of {all} workloads", all - apps(&table).len());
+                if self.try_candidate(table, what)? {
+                    self.done.drain(told..self.done.len() - 1);
+                }
+            }
+            size = size.div_ceil(2);
+        }
+        Ok(())
+    }
+
+    fn shrink_cluster(&mut self) -> Result<(), Failed> {
+        for path in edit::child_paths(&self.table, &key_path(&["app"])).into_iter().rev() {
+            self.try_remove(&path)?;
+        }
+        for path in edit::child_paths(&self.table, &key_path(&["node_pool"])).into_iter().rev() {
+            self.try_remove(&path)?;
+        }
+        // Without an injected fault, keep the sizes: shrinking to one replica, for example, would fail for a trivial
+        // reason.
+        if self.injected_fault_count() == 0 {
+            return Ok(());
+        }
+        for pool in edit::child_paths(&self.table, &key_path(&["node_pool"])) {
+            self.try_lower_count(&[pool, key_path(&["count"])].concat())?;
+        }
+        for app in edit::child_paths(&self.table, &key_path(&["app"])) {
+            self.try_lower_count(&[app, key_path(&["replicas"])].concat())?;
+        }
+        // A quorum violation depends on the number of etcd members, so keep that number.
+        if self.law != laws::ETCD_QUORUM {
+            self.try_lower_count(&key_path(&["cluster", "control_plane", "replicas"]))?;
+        }
+        Ok(())
+    }
+
+    fn shrink_load(&mut self) -> Result<(), Failed> {
+        for app in edit::child_paths(&self.table, &key_path(&["app"])) {
+            let groups = [app, key_path(&["traffic"])].concat();
+            for path in edit::child_paths(&self.table, &groups).into_iter().rev() {
+                self.try_remove(&path)?;
+            }
+            for group in edit::child_paths(&self.table, &groups) {
+                self.try_lower_count(&[group, key_path(&["rps"])].concat())?;
+            }
+        }
+        Ok(())
+    }
+
+    fn try_remove(&mut self, path: &[PathSegment]) -> Result<(), Failed> {
+        let mut table = self.table.clone();
+        if edit::remove(&mut table, path) {
+            self.try_candidate(table, format!("removed {}", edit::format_path(path)))?;
+        }
+        Ok(())
+    }
+
+    /// Tries to lower the count at this path to 1, 2, 3 or half its value.
+    fn try_lower_count(&mut self, path: &[PathSegment]) -> Result<(), Failed> {
+        let mut table = self.table.clone();
+        let Some(Value { kind: ValueKind::Integer(now), .. }) = edit::get_mut(&mut table, path) else { return Ok(()) };
+        let now = *now;
+        let mut sizes = vec![1, 2, 3, now / 2];
+        sizes.retain(|size| (1..now).contains(size));
+        sizes.sort_unstable();
+        sizes.dedup();
+        for size in sizes {
+            let mut table = self.table.clone();
+            if let Some(value) = edit::get_mut(&mut table, path) {
+                value.kind = ValueKind::Integer(size);
+            }
+            let key = format!("{} = ", edit::format_path(path));
+            if self.try_candidate(table, format!("{key}{size}{INSTEAD_OF}{now}"))? {
+                self.merge_last_step(&key);
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn text_at(&self, path: &[PathSegment], key: &str) -> Option<String> {
+        let mut table = self.table.clone();
+        match &edit::get_mut(&mut table, &[path.to_vec(), key_path(&[key])].concat())?.kind {
+            ValueKind::String(text) => Some(text.clone()),
+            _ => None,
+        }
+    }
+
+    /// Tries to round each fault's time to whole minutes, tens of seconds, seconds or tenths of a second.
+    fn round_fault_times(&mut self) -> Result<(), Failed> {
+        const UNITS: [u64; 4] = [60_000, 10_000, 1_000, 100];
+        for fault in self.injected_fault_paths() {
+            for key in ["offset", "at"] {
+                let Some(text) = self.text_at(&fault, key) else { continue };
+                let Ok(span) = crate::config::quantity::span(&text) else { continue };
+                let millis = span.as_nanos() / 1_000_000;
+                let rounds = UNITS.iter().flat_map(|unit| [millis / unit * unit, millis.div_ceil(*unit) * unit]);
+                for rounder in rounds.filter(|rounder| *rounder != millis) {
+                    let mut table = self.table.clone();
+                    let moment = crate::base::Span::millis(rounder).to_string();
+                    match (key, rounder) {
+                        ("offset", 0) => edit::remove(&mut table, &[fault.clone(), key_path(&[key])].concat()),
+                        _ => edit::set_in(&mut table, &fault, key, edit::text(&moment)),
+                    };
+                    if self.try_candidate(table, format!("{key} = {moment} instead of {text}"))? {
+                        break;
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A workload without a preStop hook, which refuses requests when drained, and a worker that loses power.
+    const NO_PRE_STOP_SCENARIO: &str = r#"schema = 1
+name = "exposed"
+[cluster]
+version = { from = "1.14.10", to = "1.15.7" }
+[[node_pool]]
+name = "workers"
+count = 3
+[[node_pool]]
+name = "clients"
+count = 1
+upgrade = false
+runs_apps = false
+[app.web]
+replicas = 2
+pdb = { max_unavailable = 1 }
+[app.web.traffic.new]
+from = "pool:clients"
+rps = 50
+[strategy]
+name = "kops-1.15"
+[[fault]]
+kind = "node-power-off"
+target = "workers-2"
+at = "workers-1:gate"
+"#;
+
+    fn scenario_table() -> Table {
+        scenario::parse("exposed.toml", NO_PRE_STOP_SCENARIO, &[], None)
+            .unwrap_or_else(|refused| panic!("{refused}"))
+            .table
+    }
+
+    #[test]
+    fn a_fault_is_unnecessary_if_the_invariant_also_fails_without_it() {
+        let stop = AtomicBool::new(false);
+        let table = scenario_table();
+        let mut shrink = Minimizer::new(
+            ("exposed", &Own::new()),
+            table.clone(),
+            (1, "no-exposure"),
+            (0, (None, edit::table(vec![]))),
+            &stop,
+        );
+        let found =
+            sim::run(&shrink.parse_scenario(&table).expect("it is valid"), 1, Watch::default()).expect("it runs");
+        assert!(shrink.record_original(&found).is_some());
+        let mut calm = table.clone();
+        edit::remove(&mut calm, &key_path(&["fault"]));
+        let with = shrink.simulate(&table).expect("it runs").and_then(|outcome| main_loss_cause(&outcome));
+        let without = shrink.simulate(&calm).expect("it runs").and_then(|outcome| main_loss_cause(&outcome));
+        assert!(without.is_some() && with != without, "with {with:?}, without {without:?}");
+        assert!(!shrink.needs_every_fault(&table).expect("it runs"));
+    }
+
+    #[test]
+    fn minimization_stops_when_cancelled() {
+        let stop = AtomicBool::new(true);
+        let mut shrink = Minimizer::new(
+            ("exposed", &Own::new()),
+            scenario_table(),
+            (1, "no-exposure"),
+            (0, (None, edit::table(vec![]))),
+            &stop,
+        );
+        assert!(matches!(shrink.minimize(), Err(Failed::Stopped)));
+    }
+}

@@ -1,0 +1,271 @@
+//! Baselines: accepted proof results against which later proofs are checked for regressions.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::prove::assess::risk::StoredRisk;
+use crate::prove::{Ask, Proof};
+use crate::sim::outcome::Verdict;
+
+/// The accepted proof results of each upgrade plan.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Baseline {
+    /// Version of the file format, currently 1.
+    pub schema: u32,
+    /// The results by scenario and strategy, such as `book-ch18 kops-1.15`.
+    pub plans: BTreeMap<String, Accepted>,
+}
+
+/// The accepted result of one upgrade plan: the worst values over all runs of its proof.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Accepted {
+    /// The proof's options (faults, kinds, invariants, seeds) and the model version. Results with different options are
+    /// not compared.
+    pub asked: String,
+    /// Whether the verdict was `refuted`.
+    pub refuted: bool,
+    /// Number of failing runs, by number of injected faults.
+    pub refuting: BTreeMap<u32, u64>,
+    /// The most requests lost in any run.
+    pub lost: u64,
+    /// The longest time at risk of dropping requests in any run, in seconds, rounded up to a millisecond.
+    pub exposed_s: f64,
+    /// The lowest etcd failure tolerance in any run. `None` if etcd is not observable.
+    pub margin: Option<i64>,
+    /// Whether the proof ran out of time. Its figures are then incomplete, and are not compared with later proofs.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unfinished: bool,
+}
+
+/// The keys that a baseline file has beside those of [`Baseline`], each by plan. Parse this type and `Baseline` from
+/// the same text. Entries from earlier releases lack these keys.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct AcceptedRisks {
+    /// The accepted flaws (avoidable harm from faults), by upgrade plan.
+    pub flaws: BTreeMap<String, Vec<StoredRisk>>,
+    /// The accepted residual risks (unavoidable harm from faults), by upgrade plan.
+    pub residual_risks: BTreeMap<String, Vec<StoredRisk>>,
+}
+
+impl AcceptedRisks {
+    fn regressions(&self, proof: &Proof) -> Vec<String> {
+        let (plan, risks) = (plan_of(proof), &proof.risks);
+        let lists =
+            [("flaw", &self.flaws, &risks.flaws), ("residual risk", &self.residual_risks, &risks.residual_risks)];
+        let mut lines = Vec::new();
+        for (what, accepted, found) in lists {
+            let Some(accepted) = accepted.get(&plan) else { continue };
+            let new = found.iter().filter(|risk| accepted.iter().all(|known| known.id != risk.id));
+            lines.extend(new.map(|risk| format!("new {what}: {}", risk.title)));
+        }
+        lines
+    }
+}
+
+/// The contents of a baseline file.
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct BaselineFile {
+    /// The accepted verdict and worst-case figures of each upgrade plan.
+    #[serde(flatten)]
+    pub baseline: Baseline,
+    /// The accepted flaws and residual risks (avoidable and unavoidable harm from faults).
+    #[serde(flatten)]
+    pub risks: AcceptedRisks,
+}
+
+impl BaselineFile {
+    /// Combines the two parts of a file.
+    pub const fn new(baseline: Baseline, risks: AcceptedRisks) -> BaselineFile {
+        BaselineFile { baseline, risks }
+    }
+
+    /// Adds or replaces the entry of the proof's plan.
+    pub fn accept(&mut self, proof: &Proof) {
+        self.baseline.plans.insert(plan_of(proof), Accepted::of(proof));
+        self.risks.flaws.insert(plan_of(proof), StoredRisk::from_risks(&proof.risks.flaws));
+        self.risks.residual_risks.insert(plan_of(proof), StoredRisk::from_risks(&proof.risks.residual_risks));
+    }
+
+    /// The ways in which the proof is worse than the entry of its plan, one line each.
+    pub fn regressions(&self, proof: &Proof) -> Vec<String> {
+        let Some(before) = self.baseline.plans.get(&plan_of(proof)) else { return Vec::new() };
+        let mut lines = before.worse(&Accepted::of(proof));
+        if !before.unfinished {
+            lines.extend(self.risks.regressions(proof));
+        }
+        lines
+    }
+}
+
+/// Separates the proof options from the model version in `Accepted::asked`. Entries of model version 1 lack this
+/// suffix.
+const MODEL_SEPARATOR: &str = ", model ";
+
+impl Default for Baseline {
+    fn default() -> Baseline {
+        Baseline { schema: 1, plans: BTreeMap::new() }
+    }
+}
+
+/// The key of a proof in a baseline: its scenario name and strategy.
+pub fn plan_of(proof: &Proof) -> String {
+    format!("{} {}", proof.scenario.name, proof.strategy)
+}
+
+/// Formats the options of a proof on one line, as a baseline stores them.
+pub fn question(ask: &Ask) -> String {
+    let kinds: Vec<&str> = ask.kinds.iter().map(|kind| kind.entry.name).collect();
+    format_options((ask.faults, &kinds), ask.laws.as_deref(), (ask.seeds, ask.bound, ask.confidence))
+}
+
+fn format_options(
+    (faults, kinds): (u32, &[&str]),
+    laws: Option<&[&str]>,
+    (seeds, bound, confidence): (u64, f64, f64),
+) -> String {
+    let laws = laws.map_or_else(|| "of the objective".to_owned(), |laws| laws.join(","));
+    let kinds = kinds.join(",");
+    format!("faults {faults}, kinds {kinds}, laws {laws}, seeds {seeds}, bound {bound}, confidence {confidence}")
+}
+
+/// Splits formatted proof options into names and values.
+fn split_options(question: &str) -> Vec<(&str, &str)> {
+    question.split(", ").map(|part| part.split_once(' ').unwrap_or((part, ""))).collect()
+}
+
+impl Accepted {
+    /// Summarizes a proof as a baseline entry.
+    pub fn of(proof: &Proof) -> Accepted {
+        let scope = &proof.scope;
+        let tallies = || proof.stages.iter().map(|stage| &stage.tally);
+        let mut refuting = BTreeMap::new();
+        for stage in &proof.stages {
+            *refuting.entry(stage.faults).or_default() += stage.tally.refuted;
+        }
+        let sampled = (scope.seeds, scope.bound, scope.confidence);
+        let question = format_options((scope.faults, &scope.kinds), scope.laws.as_deref(), sampled);
+        let millis = tallies().map(|tally| tally.exposed_max.div_ceil(1_000_000)).max().unwrap_or(0);
+        Accepted {
+            asked: format!("{question}{MODEL_SEPARATOR}{}", proof.model_version),
+            refuted: proof.verdict == Verdict::Refuted,
+            refuting,
+            lost: tallies().map(|tally| tally.lost_max).max().unwrap_or(0),
+            exposed_s: millis as f64 / 1000.0,
+            margin: tallies().filter_map(|tally| tally.margin_min).min(),
+            unfinished: proof.over_after.is_some(),
+        }
+    }
+
+    /// The proof's options, without the model version.
+    pub fn question(&self) -> &str {
+        self.asked.split_once(MODEL_SEPARATOR).map_or(&self.asked, |(question, _)| question)
+    }
+
+    /// Describes each option in which `question` differs from this entry's options.
+    pub fn apart(&self, question: &str) -> Vec<String> {
+        let (before, now) = (split_options(self.question()), split_options(question));
+        let differ = before.iter().zip(&now).filter(|(before, now)| before != now);
+        differ.map(|((name, before), (_, now))| format!("{name}: was {before}, now {now}")).collect()
+    }
+
+    /// The version of the simulation model that produced this entry.
+    pub fn model_version(&self) -> &str {
+        self.asked.split_once(MODEL_SEPARATOR).map_or("1", |(_, version)| version)
+    }
+
+    /// Describes each regression from this entry to `now`. If this entry is unfinished, only the verdict is compared.
+    pub fn worse(&self, now: &Accepted) -> Vec<String> {
+        let mut lines = Vec::new();
+        if now.refuted && !self.refuted {
+            let before = if self.unfinished { "not refuted within the time budget" } else { "was HOLDS" };
+            lines.push(format!("verdict: {before}, now REFUTED"));
+        }
+        if self.unfinished {
+            return lines;
+        }
+        if now.lost > self.lost {
+            lines.push(format!("requests lost in the worst run: was {}, now {}", self.lost, now.lost));
+        }
+        if now.exposed_s > self.exposed_s {
+            lines.push(format!(
+                "time at risk of dropping requests in the worst run: was {:.3} s, now {:.3} s",
+                self.exposed_s, now.exposed_s
+            ));
+        }
+        for (faults, count) in &now.refuting {
+            let before = self.refuting.get(faults).copied().unwrap_or(0);
+            if *count > before {
+                lines.push(format!("failing runs with {faults} injected fault(s): was {before}, now {count}"));
+            }
+        }
+        if let (Some(before), Some(margin)) = (self.margin, now.margin)
+            && margin < before
+        {
+            lines.push(format!("lowest etcd failure tolerance: was {before}, now {margin}"));
+        }
+        lines
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn sample_entry() -> Accepted {
+        let refuting = BTreeMap::from([(0, 0), (1, 3)]);
+        Accepted {
+            asked: String::new(),
+            refuted: false,
+            refuting,
+            lost: 0,
+            exposed_s: 0.5,
+            margin: Some(0),
+            unfinished: false,
+        }
+    }
+
+    #[test]
+    fn an_entry_without_a_model_version_is_read_as_version_1() {
+        let asked = "faults 1, kinds a,b, laws of the objective, seeds 100, bound 0.05, confidence 0.95";
+        let first = Accepted { asked: asked.to_owned(), ..sample_entry() };
+        let second = Accepted { asked: format!("{asked}, model 2"), ..sample_entry() };
+        assert_eq!((first.question(), first.model_version()), (second.question(), "1"));
+        assert_eq!(second.model_version(), "2");
+    }
+
+    #[test]
+    fn each_differing_proof_option_is_reported() {
+        let asked = "faults 1, kinds a,b, laws of the objective, seeds 100, bound 0.05, confidence 0.95, model 2";
+        let before = Accepted { asked: asked.to_owned(), ..sample_entry() };
+        let now = "faults 2, kinds a,b, laws no-loss, seeds 100, bound 0.05, confidence 0.95";
+        assert_eq!(before.apart(now), ["faults: was 1, now 2", "laws: was of the objective, now no-loss"]);
+        assert!(before.apart(before.question()).is_empty());
+    }
+
+    #[test]
+    fn only_figures_that_got_worse_are_reported_as_regressions() {
+        assert!(sample_entry().worse(&sample_entry()).is_empty());
+        let better = Accepted { exposed_s: 0.1, margin: Some(1), refuting: BTreeMap::new(), ..sample_entry() };
+        assert!(sample_entry().worse(&better).is_empty());
+        let worse = Accepted {
+            refuted: true,
+            refuting: BTreeMap::from([(0, 1), (1, 3)]),
+            lost: 12,
+            exposed_s: 0.501,
+            margin: Some(-1),
+            asked: String::new(),
+            unfinished: false,
+        };
+        let lines = sample_entry().worse(&worse);
+        assert_eq!(lines.len(), 5, "{lines:?}");
+        let unfinished = Accepted { unfinished: true, ..sample_entry() };
+        assert_eq!(unfinished.worse(&worse), ["verdict: not refuted within the time budget, now REFUTED"]);
+        let refuted = Accepted { refuted: true, ..unfinished };
+        assert!(refuted.worse(&worse).is_empty(), "it had not come to the rest");
+        assert!(lines.contains(&"requests lost in the worst run: was 0, now 12".to_owned()));
+    }
+}

@@ -1,0 +1,344 @@
+//! Runs simulations in fixed-size batches, whose results a journal can store and reuse.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, PoisonError};
+
+use rayon::prelude::*;
+
+use super::tally::{BatchResult, FaultKeys, Seen, Sum, Tally};
+use crate::prove::assess::violations::Violations;
+use crate::prove::comparison::drawn::Drawn;
+use crate::prove::explore::alike::Part;
+use crate::sim::InternalError;
+
+/// Why a search ended without a result.
+#[derive(Clone, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Failed {
+    /// The cluster never became healthy, a simulator self-check failed, or the simulator panicked.
+    #[error("{why}")]
+    Broken {
+        /// The error or panic message.
+        why: String,
+        /// The seed that reproduces the error.
+        seed: u64,
+        /// The injected faults that reproduce the error.
+        faults: Vec<FaultKeys>,
+        /// Whether the cluster never became healthy, which is an error in the scenario rather than in the simulator.
+        never_healthy: bool,
+    },
+    /// A run exceeded the limit on simulation events.
+    #[error("the run with seed {seed} exceeded the limit of {events} simulation events; raise `limits.events`")]
+    Limit {
+        /// The limit that was exceeded.
+        events: u64,
+        /// The seed of the run.
+        seed: u64,
+    },
+    /// The search was interrupted. Completed batches are in the journal.
+    #[error("the simulation was interrupted")]
+    Stopped,
+    /// The time budget ran out during a batch.
+    #[error("the time budget ran out")]
+    Over,
+    /// The worker threads could not be created.
+    #[error("cannot start worker threads: {0}")]
+    Threads(String),
+    /// The journal could not be written.
+    #[error("{0}")]
+    Journal(String),
+}
+
+/// Stores the results of completed batches by name, so that a resumed search can skip them.
+pub trait Journal {
+    /// The stored result of a batch, if there is one.
+    fn known(&self, batch: &str) -> Option<Tally>;
+    /// Stores the result of a completed batch.
+    ///
+    /// # Errors
+    /// Returns the reason if the result cannot be stored.
+    fn keep(&mut self, batch: &str, tally: &Tally) -> Result<(), String>;
+    /// The flaws and residual risks (avoidable and unavoidable harm from faults) of a completed batch. If this returns
+    /// `None`, a batch that may have found such harm is run again.
+    fn known_violations(&self, _batch: &str) -> Option<Violations> {
+        None
+    }
+    /// Stores the tally of a completed batch together with its flaws and residual risks (avoidable and unavoidable harm
+    /// from faults).
+    ///
+    /// # Errors
+    /// Returns the reason if the batch cannot be stored.
+    fn keep_with_violations(&mut self, batch: &str, tally: &Tally, _violations: &Violations) -> Result<(), String> {
+        self.keep(batch, tally)
+    }
+    /// The stored result of one run of a comparison, if there is one. The name `2/17` means seed 17 of the second
+    /// variant.
+    fn known_run(&self, _run: &str) -> Option<Drawn> {
+        None
+    }
+    /// Stores the result of one run of a comparison. Called for every run in a fixed order, including runs already
+    /// stored.
+    ///
+    /// # Errors
+    /// Returns the reason if the result cannot be stored.
+    fn keep_run(&mut self, _run: &str, _drawn: &Drawn) -> Result<(), String> {
+        Ok(())
+    }
+}
+
+/// A journal that stores nothing.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct NoJournal;
+
+impl Journal for NoJournal {
+    fn known(&self, _: &str) -> Option<Tally> {
+        None
+    }
+    fn keep(&mut self, _: &str, _: &Tally) -> Result<(), String> {
+        Ok(())
+    }
+}
+
+/// Execution options of a search: threads, progress, cancellation and journal. They do not change the result of any
+/// run.
+pub struct Work<'a> {
+    /// Number of worker threads, or 0 for one per processor.
+    pub jobs: usize,
+    /// Progress callback with the stage name, the work done and the total (0 if unknown). Called from any thread, but
+    /// never concurrently.
+    pub progress: &'a (dyn Fn(&str, u64, u64) + Sync),
+    /// Cancellation flag. Once it is set, the search returns its partial result if `over` is true, and an error
+    /// otherwise.
+    pub stop: &'a AtomicBool,
+    /// Returns whether the time budget has run out. Called between batches and after a cancellation.
+    pub over: &'a (dyn Fn() -> bool + Sync),
+    /// The store for completed batches.
+    pub journal: &'a mut dyn Journal,
+}
+
+/// Runs batches of simulations on a thread pool, and handles the journal, progress reports and the time budget.
+pub(in crate::prove) struct BatchRunner<'a, 'w> {
+    part: Option<Part>,
+    work: &'a mut Work<'w>,
+    pool: rayon::ThreadPool,
+    /// The name and result of each completed batch, in order.
+    pub(in crate::prove) batches: Vec<(String, BatchResult)>,
+    /// Number of time budget checks so far. `over_after` is the first check at which the budget had run out.
+    looks: u64,
+    over_after: Option<u64>,
+    told: Mutex<ProgressState>,
+}
+
+/// The most recently reported stage and progress.
+#[derive(Debug, Default)]
+struct ProgressState {
+    what: String,
+    done: u64,
+    of: u64,
+}
+
+impl ProgressState {
+    /// Reports one more finished item. A batch can take minutes, so progress is also reported within it.
+    fn report_item_done(told: &Mutex<ProgressState>, progress: &(dyn Fn(&str, u64, u64) + Sync)) {
+        let mut told = told.lock().unwrap_or_else(PoisonError::into_inner);
+        if told.done < told.of {
+            told.done += 1;
+            // Report while holding the lock, so that the reported count never decreases.
+            progress(&told.what, told.done, told.of);
+        }
+    }
+}
+
+/// The summary of one run, or the error that ended it.
+pub(in crate::prove) type RunResult = Result<Seen, Failed>;
+
+impl<'a, 'w> BatchRunner<'a, 'w> {
+    pub(in crate::prove) fn new(work: &'a mut Work<'w>) -> Result<BatchRunner<'a, 'w>, Failed> {
+        let pool = rayon::ThreadPoolBuilder::new().num_threads(work.jobs).build();
+        let pool = pool.map_err(|error| Failed::Threads(error.to_string()))?;
+        Ok(BatchRunner {
+            part: None,
+            work,
+            pool,
+            batches: Vec::new(),
+            looks: 0,
+            over_after: None,
+            told: Mutex::default(),
+        })
+    }
+
+    /// Restricts the runner to the batches of one shard, if `part` is given.
+    pub(in crate::prove) fn with_shard(self, part: Option<Part>) -> BatchRunner<'a, 'w> {
+        BatchRunner { part, ..self }
+    }
+
+    /// Checks whether the time budget has run out, and counts the check. Once true, it stays true.
+    pub(in crate::prove) fn check_time_budget(&mut self) -> bool {
+        if self.over_after.is_none() && (self.work.over)() {
+            self.over_after = Some(self.looks);
+        }
+        self.looks += 1;
+        self.over_after.is_some()
+    }
+
+    /// The number of time budget checks that passed before the budget ran out. The sequence of checks is deterministic,
+    /// so a verifier that stops at the same check gets the same result.
+    pub(in crate::prove) const fn checks_before_timeout(&self) -> Option<u64> {
+        self.over_after
+    }
+
+    /// The execution options, for a nested search.
+    pub(in crate::prove) const fn work(&self) -> &Work<'w> {
+        self.work
+    }
+
+    pub(in crate::prove) fn thread_count(&self) -> usize {
+        self.pool.current_num_threads()
+    }
+
+    /// The cancellation flag for runs.
+    pub(in crate::prove) fn stop_flag(&self) -> &'w AtomicBool {
+        self.work.stop
+    }
+
+    /// The callback that returns whether the time budget has run out.
+    pub(in crate::prove) fn timeout_callback(&self) -> &'w (dyn Fn() -> bool + Sync) {
+        self.work.over
+    }
+
+    /// Reports progress. If the total `of` is known, each item that `map_parallel` then finishes is reported too.
+    pub(in crate::prove) fn report_progress(&self, what: &str, done: u64, of: u64) {
+        let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
+        // Cross-checked injections run twice and are counted twice, but the reported count must never decrease.
+        let done = if told.what == what && of > 0 { done.max(told.done) } else { done };
+        *told = ProgressState { what: what.to_owned(), done, of };
+        (self.work.progress)(what, done, of);
+    }
+
+    /// Applies `one` to all items in parallel, and returns the results in order.
+    pub(in crate::prove) fn map_parallel<P: Sync, R: Send>(
+        &self,
+        pieces: &[P],
+        one: impl Fn(&P) -> R + Sync,
+    ) -> Vec<R> {
+        let (told, progress) = (&self.told, self.work.progress);
+        let counted = |piece: &P| {
+            let result = one(piece);
+            ProgressState::report_item_done(told, progress);
+            result
+        };
+        // Items can differ a hundredfold in duration, so hand them to threads one at a time.
+        self.pool.install(|| pieces.par_iter().with_max_len(1).map(counted).collect())
+    }
+
+    pub(in crate::prove) fn stored_run(&self, name: &str) -> Option<Drawn> {
+        self.work.journal.known_run(name)
+    }
+
+    pub(in crate::prove) fn store_run(&mut self, name: &str, run: &Drawn) -> Result<(), Failed> {
+        self.work.journal.keep_run(name, run).map_err(Failed::Journal)
+    }
+
+    /// The error for a cancelled batch. If time ran out, records the check before that batch, so that a verifier stops
+    /// there too.
+    fn cancellation_error(&mut self) -> Failed {
+        if !(self.work.over)() {
+            return Failed::Stopped;
+        }
+        self.over_after = self.over_after.or(Some(self.looks.saturating_sub(1)));
+        Failed::Over
+    }
+
+    /// Returns `found`, or the cancellation error if the search was cancelled in the meantime.
+    pub(in crate::prove) fn unless_stopped<T>(&mut self, found: Result<T, Failed>) -> Result<T, Failed> {
+        if self.work.stop.load(Ordering::Relaxed) { Err(self.cancellation_error()) } else { found }
+    }
+
+    /// Whether an earlier check found the time budget exhausted. Does not count as a check.
+    pub(in crate::prove) const fn has_timed_out(&self) -> bool {
+        self.over_after.is_some()
+    }
+
+    /// Returns a batch's result from the journal, or computes it with `run` and stores it. A batch of another shard
+    /// counts as `runs` passing runs.
+    pub(in crate::prove) fn run_or_load_batch(
+        &mut self,
+        (name, runs): (&str, u64),
+        run: impl FnOnce(&BatchRunner<'_, '_>) -> Result<BatchResult, Failed>,
+    ) -> Result<BatchResult, Failed> {
+        if self.work.stop.load(Ordering::Relaxed) {
+            return Err(self.cancellation_error());
+        }
+        if self.part.is_some_and(|part| !part.contains_batch(name)) {
+            return Ok(BatchResult { tally: Tally { runs, ..Tally::default() }, ..BatchResult::default() });
+        }
+        let journal = &self.work.journal;
+        let known = journal.known(name).and_then(|tally| {
+            let violations = journal.known_violations(name);
+            let violations = violations.or_else(|| (!tally.may_have_violations()).then(Violations::default))?;
+            Some(BatchResult { tally, violations })
+        });
+        let batch = match known {
+            Some(batch) => batch,
+            None => {
+                let ran = run(self);
+                let batch = self.unless_stopped(ran)?;
+                self.work
+                    .journal
+                    .keep_with_violations(name, &batch.tally, &batch.violations)
+                    .map_err(Failed::Journal)?;
+                batch
+            }
+        };
+        self.batches.push((name.to_owned(), batch.clone()));
+        Ok(batch)
+    }
+
+    /// The violations of the completed batches whose names `includes` accepts.
+    pub(in crate::prove) fn violations(&self, includes: impl Fn(&str) -> bool) -> Violations {
+        let mut all = Violations::default();
+        self.batches.iter().filter(|(name, _)| includes(name)).for_each(|(_, batch)| all.add(&batch.violations));
+        all
+    }
+}
+
+/// Maps the error for an exhausted time budget to `None`.
+pub(in crate::prove) fn none_if_timed_out<T>(found: Result<T, Failed>) -> Result<Option<T>, Failed> {
+    match found {
+        Err(Failed::Over) => Ok(None),
+        found => found.map(Some),
+    }
+}
+
+/// Aggregates runs in order, or returns the first error among them.
+pub(in crate::prove) fn aggregate_runs(runs: impl IntoIterator<Item = RunResult>) -> Result<BatchResult, Failed> {
+    let mut sum = Sum::default();
+    for run in runs {
+        sum.add(run?);
+    }
+    Ok(sum.into_batch())
+}
+
+/// Calls `run`, and converts a panic or simulator error to a `Failed` with the seed and faults that reproduce it.
+pub(crate) fn catch_failure<R>(
+    seed: u64,
+    faults: impl Fn() -> Vec<FaultKeys>,
+    run: impl FnOnce() -> Result<R, InternalError>,
+) -> Result<R, Failed> {
+    let broken = |why: String, never_healthy| Failed::Broken { why, seed, faults: faults(), never_healthy };
+    match catch_unwind(AssertUnwindSafe(run)) {
+        Ok(Ok(found)) => Ok(found),
+        Ok(Err(InternalError::Stopped { .. })) => Err(Failed::Stopped),
+        Ok(Err(error)) => {
+            let never_healthy = matches!(error, InternalError::NeverHealthy(_));
+            Err(broken(error.to_string(), never_healthy))
+        }
+        Err(panic) => Err(broken(panic_message(&*panic), false)),
+    }
+}
+
+fn panic_message(panic: &(dyn std::any::Any + Send)) -> String {
+    let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
+    text.unwrap_or("panic without a message").to_owned()
+}

@@ -1,0 +1,419 @@
+//! Proof certificates: the scenario, the options and the result of each batch of runs, so that others can verify a
+//! proof.
+//!
+//! A verifier repeats some or all of the batches. The certificate is invalid if a batch gives a different result, or if
+//! the verdict does not follow from the batches.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::batch::{Failed, Journal, Work};
+use super::tally::Tally;
+use crate::prove::ask::{self, Ask};
+use crate::prove::assess::risk::StoredRisk;
+use crate::prove::assess::violations::Violations;
+use crate::prove::explore::alike::{Manner, Reach};
+use crate::prove::explore::search::{self, AnalysisDepth, Course};
+use crate::prove::report::Proof;
+use crate::scenario::{self, Own, Scenario};
+use crate::sim::MODEL_VERSION;
+use crate::sim::outcome::Verdict;
+
+/// Version of the proof certificate format.
+pub const SCHEMA: u32 = 1;
+
+/// A record of a proof from which others can verify it.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Certificate {
+    /// Version of this format.
+    pub schema: u32,
+    /// The scenario as TOML.
+    pub scenario: String,
+    /// The hash of the scenario.
+    pub hash: String,
+    /// Version of the simulation model.
+    pub model_version: String,
+    /// Fingerprint of the random samplers.
+    pub samplers: String,
+    /// The options of the proof.
+    pub asked: Asked,
+    /// The verdict: `holds`, `refuted` or `undecided`.
+    pub verdict: String,
+    /// Hash of all runs' digests.
+    pub digest: String,
+    /// The number of time budget checks that passed before the budget ran out. `None` if it did not run out.
+    pub over_after: Option<u64>,
+    /// The name and result of each batch, in order.
+    pub batches: Vec<(String, Tally)>,
+}
+
+/// The keys that a certificate file has beside those of [`Certificate`]. Parse this type and `Certificate` from the
+/// same text. Files from earlier releases lack these keys.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct CertifiedRisks {
+    /// The residual risks (unavoidable harm from faults) that the proof found.
+    pub residual_risks: Option<Vec<StoredRisk>>,
+    /// The flaws and residual risks (avoidable and unavoidable harm from faults) of each batch that found some.
+    pub violations: Option<BTreeMap<String, Violations>>,
+}
+
+impl CertifiedRisks {
+    /// Extracts the flaws and residual risks (avoidable and unavoidable harm from faults) that a proof found.
+    pub fn of(proof: &Proof) -> CertifiedRisks {
+        let residual_risks = Some(StoredRisk::from_risks(&proof.risks.residual_risks));
+        CertifiedRisks { residual_risks, violations: Some(proof.violations.clone()) }
+    }
+
+    /// Describes how the recorded residual risks (unavoidable harm from faults) differ from those of the repeated
+    /// proof. `None` if they match.
+    pub fn disagreement(&self, again: &Proof) -> Option<String> {
+        let (stored, found) = (self.residual_risks.as_ref()?, StoredRisk::from_risks(&again.risks.residual_risks));
+        let differing = found.iter().chain(stored).find(|risk| !stored.contains(risk) || !found.contains(risk))?;
+        Some(format!("the certificate and its runs disagree about residual risk {}", differing.id))
+    }
+}
+
+/// The contents of `certificate.json`.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct CertificateFile {
+    /// The scenario, the options and the results of all batches.
+    #[serde(flatten)]
+    pub certificate: Certificate,
+    /// The residual risks (unavoidable harm from faults) that the proof found.
+    #[serde(flatten)]
+    pub risks: CertifiedRisks,
+}
+
+impl CertificateFile {
+    /// The certificate file of a proof.
+    pub fn new(plan: &Scenario, ask: &Ask, proof: &Proof) -> CertificateFile {
+        CertificateFile { certificate: certificate(plan, ask, proof), risks: CertifiedRisks::of(proof) }
+    }
+
+    /// Parses a `certificate.json` of this or an earlier release.
+    ///
+    /// # Errors
+    /// Fails if the text is not a certificate.
+    pub fn from_json(text: &str) -> Result<CertificateFile, serde_json::Error> {
+        Ok(CertificateFile { certificate: serde_json::from_str(text)?, risks: serde_json::from_str(text)? })
+    }
+}
+
+/// The options of a proof, in serializable form.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Asked {
+    /// The maximum number of faults in one run.
+    pub faults: u32,
+    /// The names of the injected fault kinds.
+    pub kinds: Vec<String>,
+    /// The invariants that were checked. `None` means those of the scenario.
+    pub laws: Option<Vec<String>>,
+    /// The maximum number of seeds for each number of faults.
+    pub seeds: u64,
+    /// The highest acceptable fraction of failing runs.
+    pub bound: f64,
+    /// The confidence level for `bound`.
+    pub confidence: f64,
+    /// Whether the static checks were run.
+    pub statics: bool,
+    /// Whether every injection point was run, including equivalent ones.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub every_placement: bool,
+    /// Whether the search was to stop after the first batch that refutes the plan.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub fail_fast: bool,
+    /// Version of the search procedure, which determines the order and length of the runs.
+    #[serde(default = "first", skip_serializing_if = "is_first")]
+    pub course: u32,
+    /// The expected faults per hour, if the numbers of faults were weighted by probability.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub faults_per_hour: Option<f64>,
+    /// The names of the custom invariants, strategies and fault kinds that the proving program added.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub own: Vec<String>,
+}
+
+/// The version of the search procedure for certificates that do not record one.
+const fn first() -> u32 {
+    Course::First as u32
+}
+
+fn is_first(course: &u32) -> bool {
+    *course == first()
+}
+
+/// Why a proof certificate cannot be verified.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct Unusable(pub String);
+
+/// The verdict's name in JSON.
+const fn verdict_name(verdict: Verdict) -> &'static str {
+    match verdict {
+        Verdict::Holds => "holds",
+        Verdict::Refuted => "refuted",
+        Verdict::Undecided => "undecided",
+    }
+}
+
+/// The names of all custom invariants, strategies and fault kinds.
+fn extension_names(own: &Own) -> Vec<String> {
+    own.laws().iter().map(|law| law.name().to_owned()).chain(own.names().map(str::to_owned)).collect()
+}
+
+/// Builds the certificate of a proof.
+pub fn certificate(plan: &Scenario, ask: &Ask, proof: &Proof) -> Certificate {
+    let owned = |names: &[&'static str]| names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>();
+    Certificate {
+        schema: SCHEMA,
+        scenario: scenario::document(plan),
+        hash: plan.hash.clone(),
+        model_version: proof.model_version.clone(),
+        samplers: proof.samplers.clone(),
+        asked: Asked {
+            faults: ask.faults,
+            kinds: ask.kinds.iter().map(|kind| kind.entry.name.to_owned()).collect(),
+            laws: ask.laws.as_deref().map(owned),
+            seeds: ask.seeds,
+            bound: ask.bound,
+            confidence: ask.confidence,
+            statics: ask.statics,
+            every_placement: proof.scope.every_placement,
+            fail_fast: proof.scope.fail_fast,
+            course: Course::NEWEST as u32,
+            faults_per_hour: ask.faults_per_hour,
+            own: extension_names(&plan.own),
+        },
+        verdict: verdict_name(proof.verdict).to_owned(),
+        digest: proof.digest.clone(),
+        over_after: proof.over_after,
+        batches: proof.batches.clone(),
+    }
+}
+
+fn version_mismatch(what: &str, own: &str, theirs: &str) -> Unusable {
+    Unusable(format!("the proof certificate has {what} {theirs}, but this build of rollproof has {own}"))
+}
+
+impl Certificate {
+    /// The scenario and proof options, for a certificate that uses no custom extensions.
+    ///
+    /// # Errors
+    /// If this build cannot verify the certificate.
+    pub fn question(&self) -> Result<(Scenario, Ask), Unusable> {
+        self.question_with(&Own::default())
+    }
+
+    /// The scenario and proof options, resolved with the custom extensions in `own`.
+    ///
+    /// # Errors
+    /// If this build cannot verify the certificate.
+    pub fn question_with(&self, own: &Own) -> Result<(Scenario, Ask), Unusable> {
+        if self.model_version != MODEL_VERSION {
+            return Err(version_mismatch("model version", MODEL_VERSION, &self.model_version));
+        }
+        self.question_anew(own)
+    }
+
+    /// Whether the certificate comes from an older simulation model. Its runs cannot be reproduced, but the proof can
+    /// be redone.
+    pub fn is_of_older_model(&self) -> bool {
+        let number = |version: &str| version.parse::<u32>().ok();
+        number(&self.model_version).is_some_and(|theirs| number(MODEL_VERSION).is_some_and(|own| theirs < own))
+    }
+
+    /// The scenario and proof options, regardless of the model version, so that the current model can redo the proof.
+    ///
+    /// # Errors
+    /// If the certificate is invalid or incompatible with this build.
+    pub fn question_anew(&self, own: &Own) -> Result<(Scenario, Ask), Unusable> {
+        let samplers: String = crate::engine::fingerprint().iter().map(|byte| format!("{byte:02x}")).collect();
+        if self.schema != SCHEMA {
+            return Err(version_mismatch("schema version", &SCHEMA.to_string(), &self.schema.to_string()));
+        }
+        if self.samplers != samplers {
+            return Err(version_mismatch("random sampler fingerprint", &samplers, &self.samplers));
+        }
+        let known = extension_names(own);
+        if let Some(unknown) = self.asked.own.iter().find(|name| !known.contains(name)) {
+            return Err(Unusable(format!(
+                "the proof certificate uses the custom extension `{unknown}`; verify it with the program that \
+                 created it"
+            )));
+        }
+        let plan = scenario::parse_with("certificate.toml", &self.scenario, (&[], None), own);
+        let plan = plan.map_err(|refused| Unusable(refused.to_string()))?;
+        let asked = &self.asked;
+        let kinds = ask::kinds_with(&asked.kinds, own).map_err(|unknown| Unusable(unknown.to_string()))?;
+        let laws = asked.laws.as_deref().map(ask::laws).transpose().map_err(|unknown| Unusable(unknown.to_string()))?;
+        let ask = Ask {
+            faults: asked.faults,
+            kinds,
+            laws,
+            seeds: asked.seeds,
+            bound: asked.bound,
+            confidence: asked.confidence,
+            statics: asked.statics,
+            faults_per_hour: asked.faults_per_hour,
+        };
+        match ask.mistake().or_else(|| self.batches.iter().find_map(|(name, tally)| impossible_counts(name, tally))) {
+            Some(mistake) => Err(Unusable(mistake)),
+            None => Ok((plan, ask)),
+        }
+    }
+
+    /// The search options with which to repeat the proof.
+    pub fn manner(&self) -> Manner {
+        let reach = if self.asked.every_placement { Reach::Every } else { Reach::Classes };
+        Manner { reach, fail_fast: self.asked.fail_fast || self.must_rerun_until_refuted(), part: None }
+    }
+
+    /// Whether an older model refuted the plan and then ran out of time. The current model may need more batches, so
+    /// the repeated proof runs without that time limit until it refutes the plan too.
+    fn must_rerun_until_refuted(&self) -> bool {
+        self.is_of_older_model() && self.over_after.is_some() && self.verdict == verdict_name(Verdict::Refuted)
+    }
+
+    /// Repeats the proof with the certificate's search options.
+    ///
+    /// # Errors
+    /// If a run cannot be completed.
+    pub fn prove_again(&self, plan: &Scenario, ask: &Ask, work: &mut Work<'_>) -> Result<Proof, Failed> {
+        search::prove_to_depth(plan, ask, self.manner(), AnalysisDepth::Counterexample, work)
+    }
+
+    /// Whether the time budget had run out at check number `look`, counted from 0.
+    pub fn was_over(&self, look: u64) -> bool {
+        self.over_after.is_some_and(|after| look >= after) && !self.must_rerun_until_refuted()
+    }
+
+    /// Describes a mismatch between the recorded hash and the embedded scenario, if there is one. Simulates nothing.
+    pub fn forged(&self, plan: &Scenario) -> Option<String> {
+        // The original file may have had no `name`, but the embedded scenario always has one.
+        let unnamed = || {
+            let mut table = plan.table.clone();
+            table.entries.retain(|(key, _)| key.name != "name");
+            scenario::hash_of(&table)
+        };
+        let differs = plan.hash != self.hash && unnamed() != self.hash;
+        differs.then(|| {
+            format!(
+                "the certificate records scenario hash {}, but its embedded scenario has hash {}",
+                self.hash, plan.hash
+            )
+        })
+    }
+
+    /// Describes how the current model's verdict differs from that of an older model's certificate, if it does.
+    pub fn correction(&self, anew: &Proof) -> Option<String> {
+        let corrected = self.verdict != verdict_name(anew.verdict);
+        corrected.then(|| {
+            let own = verdict_name(anew.verdict);
+            format!(
+                "the certificate's verdict is `{}`, but model version {} gives `{own}`",
+                self.verdict, anew.model_version
+            )
+        })
+    }
+
+    /// Describes the first difference between the certificate and the repeated proof, if there is one.
+    pub fn disagreement(&self, again: &Proof) -> Option<String> {
+        if self.verdict != verdict_name(again.verdict) {
+            return Some(format!(
+                "the certificate's verdict is `{}`, but its batches of runs give `{}`",
+                self.verdict,
+                verdict_name(again.verdict)
+            ));
+        }
+        if self.digest != again.digest {
+            return Some(format!(
+                "the certificate records digest {}, but its runs give digest {}",
+                self.digest, again.digest
+            ));
+        }
+        let (mut own, mut made) = (self.batches.iter(), again.batches.iter());
+        loop {
+            match (own.next(), made.next()) {
+                (None, None) => return None,
+                (Some((name, own)), Some((made_name, made))) if name == made_name && own.has_same_results(made) => {}
+                (Some((own, _)), _) => {
+                    return Some(format!(
+                        "the certificate lists batch {own}, which the repeated proof does not produce at that position"
+                    ));
+                }
+                (None, Some((made, _))) => return Some(format!("batch {made} is missing from the certificate")),
+            }
+        }
+    }
+}
+
+/// Describes a batch that records more failing and undecided runs than it has runs.
+fn impossible_counts(name: &str, tally: &Tally) -> Option<String> {
+    let most = tally.refuted.saturating_add(tally.undecided);
+    (most > tally.runs)
+        .then(|| format!("batch {name} of the proof certificate records more results than its {} runs", tally.runs))
+}
+
+/// A journal that verifies a certificate: every n-th batch is run again and compared, and the other batches are
+/// trusted.
+#[derive(Debug)]
+pub struct Verifier<'c> {
+    certificate: &'c Certificate,
+    violations: Option<&'c BTreeMap<String, Violations>>,
+    every: usize,
+    /// Number of batches that were run again.
+    pub again: u64,
+    /// Number of runs in the batches that were run again.
+    pub runs: u64,
+    /// The names of the batches whose result differed from the certificate.
+    pub differing: Vec<String>,
+}
+
+impl<'c> Verifier<'c> {
+    /// Creates a verifier that repeats every `every`-th batch. With 1, it repeats all batches.
+    pub fn new(certificate: &'c Certificate, every: usize) -> Verifier<'c> {
+        Verifier { certificate, violations: None, every: every.max(1), again: 0, runs: 0, differing: Vec::new() }
+    }
+
+    /// Also checks each batch's recorded flaws and residual risks (avoidable and unavoidable harm from faults). Without
+    /// that record, every batch that may have found such harm is run again.
+    pub fn with_risks(self, risks: &'c CertifiedRisks) -> Verifier<'c> {
+        Verifier { violations: risks.violations.as_ref(), ..self }
+    }
+
+    fn batch_index(&self, batch: &str) -> Option<usize> {
+        self.certificate.batches.iter().position(|(name, _)| name == batch)
+    }
+}
+
+impl Journal for Verifier<'_> {
+    fn known(&self, batch: &str) -> Option<Tally> {
+        let place = self.batch_index(batch)?;
+        (!place.is_multiple_of(self.every)).then(|| self.certificate.batches[place].1.clone())
+    }
+
+    fn known_violations(&self, batch: &str) -> Option<Violations> {
+        Some(self.violations?.get(batch).cloned().unwrap_or_default())
+    }
+
+    fn keep_with_violations(&mut self, batch: &str, tally: &Tally, violations: &Violations) -> Result<(), String> {
+        if self.known_violations(batch).is_some_and(|stored| stored != *violations) {
+            self.differing.push(batch.to_owned());
+        }
+        self.keep(batch, tally)
+    }
+
+    fn keep(&mut self, batch: &str, tally: &Tally) -> Result<(), String> {
+        self.again += 1;
+        self.runs += tally.runs;
+        let same =
+            self.batch_index(batch).is_some_and(|place| self.certificate.batches[place].1.has_same_results(tally));
+        if !same {
+            self.differing.push(batch.to_owned());
+        }
+        Ok(())
+    }
+}

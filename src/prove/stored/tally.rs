@@ -1,0 +1,307 @@
+//! Totals over many runs. All figures are integers and are aggregated in run order, so the result is reproducible.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::AtomicBool;
+
+use serde::{Deserialize, Serialize};
+
+use crate::base::Time;
+use crate::fault::FaultSpec;
+use crate::observe::laws;
+use crate::prove::assess::classify::{Classification, Classifier};
+use crate::prove::assess::cost::{Cost, Ordinary};
+use crate::prove::assess::violations::{Violation, ViolationKey, Violations};
+use crate::prove::comparison::sweep::{Point, Sweep};
+use crate::sim::outcome::Verdict;
+use crate::sim::{InternalError, Outcome};
+use crate::world::spec::Spec;
+
+/// The keys of a `[[fault]]`, each with its value as TOML.
+pub type FaultKeys = Vec<(String, String)>;
+
+/// The totals over a set of runs.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Tally {
+    /// The number of runs.
+    pub runs: u64,
+    /// The number of runs that refute the plan.
+    pub refuted: u64,
+    /// The number of runs that reached a simulation limit without a verdict.
+    pub undecided: u64,
+    /// The number of runs that were stopped early, once the cluster had recovered from the fault.
+    #[serde(default, skip_serializing_if = "is_none")]
+    pub followed: u64,
+    /// The total number of simulation events.
+    pub events: u64,
+    /// The numbers of runs and refuting runs, by fault kinds.
+    pub by_kind: BTreeMap<String, Counts>,
+    /// The number of refuting runs, by the first invariant that they violated.
+    pub by_law: BTreeMap<String, u64>,
+    /// The time at risk without and with the upgrade, for the fault kinds that were also simulated without an upgrade.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub ordinary: BTreeMap<String, Ordinary>,
+    /// The longest time at risk of dropping requests in any run, in nanoseconds.
+    pub exposed_max: u64,
+    /// The most requests lost in any run.
+    pub lost_max: u64,
+    /// The lowest etcd failure tolerance in any run. `None` if etcd is not observable.
+    pub margin_min: Option<i64>,
+    /// The clearest refuting run: by catalog order of the violated invariant, then by the most time at risk beyond that
+    /// of the same faults without an upgrade, then the earliest.
+    pub first: Option<Witness>,
+    /// Histograms of the runs' lost requests and durations.
+    #[serde(default)]
+    pub sweep: Sweep,
+    /// Hash of the runs' digests in their order, 32 hexadecimal digits.
+    pub digest: String,
+}
+
+/// A count of runs, and of those that refute the plan.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Counts {
+    /// The number of runs.
+    pub runs: u64,
+    /// The number of runs that refute the plan.
+    pub refuted: u64,
+}
+
+/// A run that refutes the plan.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Witness {
+    /// The seed of the run.
+    pub seed: u64,
+    /// The injected faults, as the keys of `[[fault]]` tables.
+    pub faults: Vec<FaultKeys>,
+    /// The first invariant that the run violated.
+    pub law: String,
+    /// The time of the violation in nanoseconds. An integer, so that it survives a file unchanged.
+    pub at_ns: u64,
+    /// A human-readable description of the violation. Verification ignores this text.
+    pub message: String,
+    /// The run's digest.
+    pub digest: String,
+    /// The run's time at risk of dropping requests, in nanoseconds.
+    #[serde(default)]
+    pub exposed_ns: u64,
+    /// The harm that the same faults do without an upgrade, if it was measured.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ordinary: Option<Cost>,
+}
+
+impl Witness {
+    /// The sort key that puts the clearest refutation first.
+    fn sort_key(&self) -> (usize, std::cmp::Reverse<u64>) {
+        let law = laws::CATALOG.iter().position(|law| law.name() == self.law).unwrap_or(usize::MAX);
+        let ordinary = self.ordinary.as_ref().map_or(0, |cost| cost.exposed);
+        (law, std::cmp::Reverse(self.exposed_ns.saturating_sub(ordinary)))
+    }
+}
+
+impl Tally {
+    /// Whether two tallies agree in everything but the wording of their example of a refuting run, which may change
+    /// between releases.
+    pub(in crate::prove) fn has_same_results(&self, other: &Tally) -> bool {
+        let without_message = |tally: &Tally| {
+            let first = tally.first.clone().map(|witness| Witness { message: String::new(), ..witness });
+            Tally { first, ..tally.clone() }
+        };
+        without_message(self) == without_message(other)
+    }
+
+    /// Whether any run may have done more harm than its faults do without an upgrade.
+    pub(in crate::prove) fn may_have_violations(&self) -> bool {
+        !self.by_kind.is_empty() && (self.refuted > 0 || !self.ordinary.is_empty())
+    }
+
+    fn keep_clearest_witness(&mut self, witness: &Witness) {
+        if self.first.as_ref().is_none_or(|shown| witness.sort_key() < shown.sort_key()) {
+            self.first = Some(witness.clone());
+        }
+    }
+}
+
+/// The summary of one run, as added to a `Tally`.
+#[derive(Clone, Debug)]
+pub struct Seen {
+    verdict: Verdict,
+    events: u64,
+    exposed: u64,
+    lost: u64,
+    margin: Option<i64>,
+    digest: String,
+    /// The injected fault kinds, joined by a plus sign. Empty without faults.
+    kinds: String,
+    witness: Option<Witness>,
+    ordinary: Option<Ordinary>,
+    followed: bool,
+    point: Point,
+    violations: Vec<Violation>,
+}
+
+impl Seen {
+    /// Summarizes the outcome of a run with these faults.
+    pub fn of(outcome: &Outcome, faults: &[&FaultSpec], spec: &Spec) -> Seen {
+        let reason = outcome.reasons.first().filter(|_| outcome.verdict == Verdict::Refuted);
+        let witness = reason.map(|reason| Witness {
+            seed: outcome.seed,
+            faults: faults.iter().map(|fault| fault.keys(spec)).collect(),
+            law: reason.law.clone(),
+            at_ns: (reason.at_s * 1e9).round() as u64,
+            message: reason.message.clone(),
+            digest: outcome.digest.clone(),
+            exposed_ns: (outcome.requests.exposed_s * 1e9).round() as u64,
+            ordinary: None,
+        });
+        Seen {
+            verdict: outcome.verdict,
+            events: outcome.events,
+            exposed: (outcome.requests.exposed_s * 1e9).round() as u64,
+            lost: outcome.requests.lost,
+            margin: outcome.etcd.as_ref().map(|etcd| etcd.min_margin),
+            digest: outcome.digest.clone(),
+            kinds: faults.iter().map(|fault| fault.kind.entry.name).collect::<Vec<_>>().join(" + "),
+            witness,
+            ordinary: None,
+            followed: false,
+            point: Point::of(outcome),
+            violations: Vec::new(),
+        }
+    }
+
+    /// Summarizes a run with these faults, excusing the harm that they also do without an upgrade.
+    pub(in crate::prove) fn classified(
+        mut outcome: Outcome,
+        faults: &[(&FaultSpec, Time)],
+        classifier: &Classifier,
+        spec: &Spec,
+        stop: &AtomicBool,
+    ) -> Result<Seen, InternalError> {
+        let Classification { ordinary: cost, violations } = classifier.classify(&mut outcome, faults, stop)?;
+        let specs: Vec<&FaultSpec> = faults.iter().map(|(fault, _)| *fault).collect();
+        let mut seen = Seen { violations, ..Seen::of(&outcome, &specs, spec) };
+        seen.ordinary =
+            cost.as_ref().map(|cost| Ordinary { exposed: cost.exposed, lasts: cost.lasts, in_upgrade: seen.exposed });
+        if let Some(witness) = &mut seen.witness {
+            witness.ordinary = cost;
+        }
+        Ok(seen)
+    }
+
+    /// Marks the run as stopped early after recovery, which leaves the duration of its upgrade unknown.
+    pub(in crate::prove) fn stopped_early(self) -> Seen {
+        Seen { followed: true, point: self.point.without_duration(), ..self }
+    }
+
+    /// Whether the run has a violation with this key.
+    pub(in crate::prove) fn has_violation(&self, key: &ViolationKey) -> bool {
+        self.violations.iter().any(|violation| violation.key == *key)
+    }
+
+    /// Whether the run refutes the plan.
+    pub fn refutes(&self) -> bool {
+        self.verdict == Verdict::Refuted
+    }
+}
+
+/// The results of one batch of runs.
+#[derive(Clone, Debug, Default)]
+pub(in crate::prove) struct BatchResult {
+    pub(in crate::prove) tally: Tally,
+    pub(in crate::prove) violations: Violations,
+}
+
+/// Accumulates runs and tallies, in order, into one `Tally`.
+#[derive(Debug, Default)]
+pub struct Sum {
+    tally: Tally,
+    digest: blake3::Hasher,
+    violations: Violations,
+}
+
+impl Sum {
+    /// Adds one run.
+    pub fn add(&mut self, seen: Seen) {
+        let tally = &mut self.tally;
+        tally.runs += 1;
+        tally.events += seen.events;
+        tally.followed += u64::from(seen.followed);
+        tally.refuted += u64::from(seen.verdict == Verdict::Refuted);
+        tally.undecided += u64::from(seen.verdict == Verdict::Undecided);
+        tally.exposed_max = tally.exposed_max.max(seen.exposed);
+        tally.lost_max = tally.lost_max.max(seen.lost);
+        tally.margin_min = min_of_known(tally.margin_min, seen.margin);
+        tally.sweep.add(seen.point);
+        if let Some(ordinary) = seen.ordinary {
+            tally.ordinary.entry(seen.kinds.clone()).or_default().add(ordinary);
+        }
+        if !seen.kinds.is_empty() {
+            let counts = tally.by_kind.entry(seen.kinds).or_default();
+            counts.runs += 1;
+            counts.refuted += u64::from(seen.verdict == Verdict::Refuted);
+        }
+        if let Some(witness) = seen.witness {
+            *tally.by_law.entry(witness.law.clone()).or_default() += 1;
+            tally.keep_clearest_witness(&witness);
+        }
+        self.violations.add_run(seen.violations);
+        self.digest.update(seen.digest.as_bytes());
+    }
+
+    /// Adds the totals of another set of runs.
+    pub fn add_tally(&mut self, other: &Tally) {
+        let tally = &mut self.tally;
+        // Saturate, because the counts may come from an edited file.
+        tally.runs = tally.runs.saturating_add(other.runs);
+        tally.events = tally.events.saturating_add(other.events);
+        tally.followed = tally.followed.saturating_add(other.followed);
+        tally.refuted = tally.refuted.saturating_add(other.refuted);
+        tally.undecided = tally.undecided.saturating_add(other.undecided);
+        tally.exposed_max = tally.exposed_max.max(other.exposed_max);
+        tally.lost_max = tally.lost_max.max(other.lost_max);
+        tally.margin_min = min_of_known(tally.margin_min, other.margin_min);
+        tally.sweep.add_sweep(&other.sweep);
+        for (kinds, counts) in &other.by_kind {
+            let sum = tally.by_kind.entry(kinds.clone()).or_default();
+            sum.runs = sum.runs.saturating_add(counts.runs);
+            sum.refuted = sum.refuted.saturating_add(counts.refuted);
+        }
+        for (kinds, ordinary) in &other.ordinary {
+            tally.ordinary.entry(kinds.clone()).or_default().add(*ordinary);
+        }
+        for (law, count) in &other.by_law {
+            let sum = tally.by_law.entry(law.clone()).or_default();
+            *sum = sum.saturating_add(*count);
+        }
+        if let Some(witness) = &other.first {
+            tally.keep_clearest_witness(witness);
+        }
+        self.digest.update(other.digest.as_bytes());
+    }
+
+    /// The totals so far, without the digest.
+    pub const fn so_far(&self) -> &Tally {
+        &self.tally
+    }
+
+    /// The tally and the violations of the runs that were added one by one.
+    pub(in crate::prove) fn into_batch(mut self) -> BatchResult {
+        BatchResult { violations: std::mem::take(&mut self.violations), tally: self.finish() }
+    }
+
+    /// Computes the digest and returns the totals.
+    pub fn finish(mut self) -> Tally {
+        self.tally.digest = self.digest.finalize().to_hex()[..32].to_owned();
+        self.tally
+    }
+}
+
+fn is_none(count: &u64) -> bool {
+    *count == 0
+}
+
+fn min_of_known(one: Option<i64>, other: Option<i64>) -> Option<i64> {
+    match (one, other) {
+        (Some(one), Some(other)) => Some(one.min(other)),
+        (one, other) => one.or(other),
+    }
+}

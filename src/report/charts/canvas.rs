@@ -1,0 +1,324 @@
+//! A drawing as a list of shapes in pixel coordinates, which plotters renders as SVG or PNG.
+//!
+//! Text is measured, and drawn in PNGs, with an embedded DejaVu Sans. No system font is used, so the output is
+//! byte-identical on every machine. The SVG names the generic sans-serif family.
+
+use std::sync::OnceLock;
+
+use plotters::prelude::*;
+use plotters::style::text_anchor::{HPos, Pos, VPos};
+use plotters::style::{FontDesc, FontFamily, register_font};
+
+use super::palette::{Rgba, WHITE};
+use crate::report::safe::drawable;
+
+/// Rendering failed. This indicates a bug, because the fonts are embedded and the output goes to memory.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("cannot draw the plot: {0}")]
+pub struct DrawError(String);
+
+/// Horizontal alignment of text relative to its anchor point. Text is always centred vertically.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Align {
+    /// The text starts at the anchor.
+    Start,
+    /// The text is centred on the anchor.
+    Middle,
+    /// The text ends at the anchor.
+    End,
+}
+
+/// A piece of text with its position and style.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct TextLabel {
+    pub(crate) x: i32,
+    pub(crate) y: i32,
+    pub(crate) text: String,
+    pub(crate) size: i32,
+    pub(crate) bold: bool,
+    pub(crate) ink: Rgba,
+    pub(crate) side: Align,
+}
+
+impl TextLabel {
+    /// The left and right edge of the text, in pixels.
+    #[cfg(test)]
+    pub(crate) fn edges(&self) -> (i32, i32) {
+        let width = text_width(&self.text, self.size, self.bold);
+        match self.side {
+            Align::Start => (self.x, self.x + width),
+            Align::Middle => (self.x - width / 2, self.x + width - width / 2),
+            Align::End => (self.x - width, self.x),
+        }
+    }
+}
+
+/// A drawing primitive.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Mark {
+    /// A filled rectangle.
+    Fill { x: i32, y: i32, w: i32, h: i32, ink: Rgba },
+    /// A line.
+    Line { from: (i32, i32), to: (i32, i32), ink: Rgba, width: u32 },
+    /// Connected lines.
+    Path { points: Vec<(i32, i32)>, ink: Rgba, width: u32 },
+    /// Text.
+    Text(TextLabel),
+    /// A filled or outlined circle.
+    Dot { at: (i32, i32), radius: i32, ink: Rgba, filled: bool },
+}
+
+/// A drawing under construction.
+#[derive(Clone, Debug)]
+pub(crate) struct Canvas {
+    /// Width in pixels.
+    pub(crate) width: i32,
+    /// Height in pixels.
+    pub(crate) height: i32,
+    /// The shapes in painting order: later ones cover earlier ones.
+    pub(crate) marks: Vec<Mark>,
+}
+
+impl Canvas {
+    /// Creates an empty canvas.
+    pub(crate) const fn new(width: i32, height: i32) -> Canvas {
+        Canvas { width, height, marks: Vec::new() }
+    }
+
+    /// Draws a filled rectangle, unless its area is zero.
+    pub(crate) fn fill(&mut self, x: i32, y: i32, w: i32, h: i32, ink: Rgba) {
+        if w > 0 && h > 0 {
+            self.marks.push(Mark::Fill { x, y, w, h, ink });
+        }
+    }
+
+    /// Draws a line that is one pixel wide.
+    pub(crate) fn line(&mut self, from: (i32, i32), to: (i32, i32), ink: Rgba) {
+        self.marks.push(Mark::Line { from, to, ink, width: 1 });
+    }
+
+    /// Draws a polyline.
+    pub(crate) fn path(&mut self, points: Vec<(i32, i32)>, ink: Rgba, width: u32) {
+        self.marks.push(Mark::Path { points, ink, width });
+    }
+
+    /// Draws a filled circle.
+    pub(crate) fn dot(&mut self, at: (i32, i32), radius: i32, ink: Rgba) {
+        self.marks.push(Mark::Dot { at, radius, ink, filled: true });
+    }
+
+    /// Draws the outline of a circle.
+    pub(crate) fn ring(&mut self, at: (i32, i32), radius: i32, ink: Rgba) {
+        self.marks.push(Mark::Dot { at, radius, ink, filled: false });
+    }
+
+    /// Fills a rectangle with diagonal lines `every` pixels apart, so that it stands out without colour.
+    pub(crate) fn hatch(&mut self, x: i32, y: i32, w: i32, h: i32, every: i32, ink: Rgba) {
+        let mut start = x - h + (every - (x - h).rem_euclid(every)) % every;
+        while start < x + w {
+            // The line from (start, y + h) to (start + h, y), clipped to the rectangle.
+            let (from, to) = (start.max(x), (start + h).min(x + w));
+            if from < to {
+                self.line((from, y + h - (from - start)), (to, y + h - (to - start)), ink);
+            }
+            start += every;
+        }
+    }
+
+    /// Draws text, with control characters escaped.
+    pub(crate) fn text(&mut self, at: (i32, i32), text: &str, size: i32, ink: Rgba, side: Align) {
+        self.push_text(at, text, size, false, ink, side);
+    }
+
+    /// Draws bold text, with control characters escaped.
+    pub(crate) fn bold(&mut self, at: (i32, i32), text: &str, size: i32, ink: Rgba, side: Align) {
+        self.push_text(at, text, size, true, ink, side);
+    }
+
+    fn push_text(&mut self, (x, y): (i32, i32), text: &str, size: i32, bold: bool, ink: Rgba, side: Align) {
+        self.marks.push(Mark::Text(TextLabel { x, y, text: drawable(text), size, bold, ink, side }));
+    }
+
+    /// Renders the drawing as SVG.
+    pub(crate) fn svg(&self) -> Result<String, DrawError> {
+        let mut text = String::new();
+        let backend = SVGBackend::with_string(&mut text, self.size());
+        self.draw(backend.into_drawing_area(), 0.0)?;
+        Ok(text)
+    }
+
+    /// Renders the drawing as PNG.
+    pub(crate) fn png(&self) -> Result<Vec<u8>, DrawError> {
+        /// plotters places text higher in bitmaps than in SVG, by this fraction of the font size (measured with 0.3.7).
+        const BITMAP_TEXT_OFFSET: f64 = 0.12;
+        let (width, height) = self.size();
+        let mut pixels = vec![0; width as usize * height as usize * 3];
+        let backend = BitMapBackend::with_buffer(&mut pixels, (width, height));
+        self.draw(backend.into_drawing_area(), BITMAP_TEXT_OFFSET)?;
+        encode_png(&pixels, width, height).map_err(|error| DrawError(error.to_string()))
+    }
+
+    fn size(&self) -> (u32, u32) {
+        (self.width.max(1) as u32, self.height.max(1) as u32)
+    }
+
+    fn draw<B: DrawingBackend>(
+        &self,
+        area: DrawingArea<B, plotters::coord::Shift>,
+        drop: f64,
+    ) -> Result<(), DrawError> {
+        register_fonts()?;
+        area.fill(&color(WHITE)).map_err(draw_error)?;
+        for mark in &self.marks {
+            match mark {
+                Mark::Fill { x, y, w, h, ink } => {
+                    let corners = [(*x, *y), (x + w, y + h)];
+                    area.draw(&Rectangle::new(corners, color(*ink).filled())).map_err(draw_error)?;
+                }
+                Mark::Line { from, to, ink, width } => {
+                    let style = color(*ink).stroke_width(*width);
+                    area.draw(&PathElement::new(vec![*from, *to], style)).map_err(draw_error)?;
+                }
+                Mark::Path { points, ink, width } => {
+                    let style = color(*ink).stroke_width(*width);
+                    area.draw(&PathElement::new(points.clone(), style)).map_err(draw_error)?;
+                }
+                Mark::Dot { at, radius, ink, filled } => {
+                    let style = if *filled { color(*ink).filled() } else { color(*ink).stroke_width(2) };
+                    area.draw(&Circle::new(*at, *radius, style)).map_err(draw_error)?;
+                }
+                Mark::Text(words) => {
+                    let down = (f64::from(words.size) * drop).round() as i32;
+                    let ink = color(words.ink);
+                    let style = font(words.size, words.bold)
+                        .into_text_style(&area)
+                        .color(&ink)
+                        .pos(Pos::new(anchor(words.side), VPos::Center));
+                    area.draw(&Text::new(words.text.as_str(), (words.x, words.y + down), style)).map_err(draw_error)?;
+                }
+            }
+        }
+        area.present().map_err(draw_error)
+    }
+}
+
+/// Width of the text in pixels when it is rendered in a PNG.
+pub(crate) fn text_width(text: &str, size: i32, bold: bool) -> i32 {
+    /// Estimated character width as a fraction of the font size, for when the text cannot be measured.
+    const FALLBACK_CHAR_WIDTH: f64 = 0.55;
+    let measured = register_fonts().ok().and_then(|()| font(size, bold).box_size(&drawable(text)).ok());
+    measured.map_or_else(
+        || (f64::from(size) * FALLBACK_CHAR_WIDTH * text.chars().count() as f64) as i32,
+        |(width, _)| width as i32,
+    )
+}
+
+/// Truncates the text to `room` pixels, ending it with `…` if it was cut.
+pub(crate) fn truncate_to(text: &str, room: i32, size: i32, bold: bool) -> String {
+    let text = drawable(text);
+    if text_width(&text, size, bold) <= room {
+        return text;
+    }
+    // No letter is narrower than a fifth of its size, so this bounds the work for very long names.
+    let most = (room.max(0) * 5 / size.max(1)) as usize;
+    let mut cut: String = text.chars().take(most + 1).collect();
+    while !cut.is_empty() && text_width(&format!("{cut}…"), size, bold) > room {
+        cut.pop();
+    }
+    cut.push('…');
+    cut
+}
+
+fn font(size: i32, bold: bool) -> FontDesc<'static> {
+    let style = if bold { FontStyle::Bold } else { FontStyle::Normal };
+    FontDesc::new(FontFamily::SansSerif, f64::from(size), style)
+}
+
+/// Registers the embedded fonts with plotters, once per process.
+fn register_fonts() -> Result<(), DrawError> {
+    static DONE: OnceLock<bool> = OnceLock::new();
+    let done = DONE.get_or_init(|| {
+        register_font("sans-serif", FontStyle::Normal, dejavu::sans::regular()).is_ok()
+            && register_font("sans-serif", FontStyle::Bold, dejavu::sans::bold()).is_ok()
+    });
+    if *done { Ok(()) } else { Err(DrawError("the built-in font could not be loaded".to_owned())) }
+}
+
+const fn anchor(side: Align) -> HPos {
+    match side {
+        Align::Start => HPos::Left,
+        Align::Middle => HPos::Center,
+        Align::End => HPos::Right,
+    }
+}
+
+fn color(ink: Rgba) -> RGBAColor {
+    let (r, g, b) = ink.rgb;
+    RGBAColor(r, g, b, f64::from(ink.opacity) / 100.0)
+}
+
+/// Encodes 8-bit RGB pixels, given row by row.
+fn encode_png(pixels: &[u8], width: u32, height: u32) -> Result<Vec<u8>, png::EncodingError> {
+    let mut file = Vec::new();
+    let mut encoder = png::Encoder::new(&mut file, width, height);
+    encoder.set_color(png::ColorType::Rgb);
+    // Charts are mostly flat colour. Trying other filters or higher levels takes longer than simulating a small run.
+    encoder.set_deflate_compression(png::DeflateCompression::Level(2));
+    encoder.set_filter(png::Filter::Up);
+    let mut writer = encoder.write_header()?;
+    writer.write_image_data(pixels)?;
+    writer.finish()?;
+    Ok(file)
+}
+
+fn draw_error<E: std::error::Error + Send + Sync>(error: DrawingAreaErrorKind<E>) -> DrawError {
+    DrawError(error.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::report::charts::palette::{TEXT, VERMILLION};
+
+    #[test]
+    fn a_hatch_stays_inside_its_rectangle() {
+        let mut canvas = Canvas::new(100, 100);
+        canvas.hatch(10, 20, 30, 12, 5, VERMILLION);
+        assert!(canvas.marks.len() > 5);
+        for mark in &canvas.marks {
+            let Mark::Line { from, to, .. } = mark else { panic!("a hatch is lines") };
+            for (x, y) in [from, to] {
+                assert!((10..=40).contains(x) && (20..=32).contains(y), "{mark:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn names_cannot_break_out_of_the_svg() {
+        let mut canvas = Canvas::new(300, 40);
+        canvas.text((5, 20), "</text><script>alert(1)</script>\u{1b}[31m\u{202e}&\u{ffff}", 12, TEXT, Align::Start);
+        let svg = canvas.svg().expect("it draws");
+        assert!(!svg.contains("<script") && !svg.contains('\u{1b}') && !svg.contains('\u{202e}'), "{svg}");
+        assert!(svg.contains("&lt;script&gt;") && svg.contains("\\u{1b}") && !svg.contains('\u{ffff}'), "{svg}");
+    }
+
+    #[test]
+    fn truncated_text_fits_the_given_width() {
+        let cut = truncate_to(&"workers-".repeat(1000), 100, 12, false);
+        assert!(cut.ends_with('…') && text_width(&cut, 12, false) <= 100, "{cut}");
+        assert_eq!(truncate_to("web", 100, 12, false), "web");
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn an_encoded_png_decodes_to_the_same_pixels(
+            rows in proptest::collection::vec(proptest::array::uniform12(proptest::num::u8::ANY), 1..20),
+        ) {
+            let pixels = rows.concat();
+            let file = encode_png(&pixels, 4, rows.len() as u32)?;
+            let mut decoded = vec![0; pixels.len()];
+            let frame = png::Decoder::new(std::io::Cursor::new(file)).read_info()?.next_frame(&mut decoded)?;
+            proptest::prop_assert_eq!((frame.width, frame.color_type, decoded), (4, png::ColorType::Rgb, pixels));
+        }
+    }
+}

@@ -1,0 +1,145 @@
+//! Plots one experiment's measurements from a real cluster against the simulation. Each row shows the measured values
+//! as dots over the simulated median and 5th to 95th percentile range.
+//!
+//! Every row has its own axis, labelled with its minimum, its maximum and the number of measurements in which the event
+//! never occurred. Each row ends with its verdict in words, so the plot does not rely on colour.
+
+pub use super::canvas::DrawError;
+use super::canvas::{Align, Canvas, truncate_to};
+use super::legend::{self, Item, Swatch};
+use super::palette::{BLUE, GREEN, GRID, MUTED, SKY, TEXT, VERMILLION};
+use crate::fidelity::report::{Family, Figure, Setting, Verdict};
+use crate::fidelity::row::Unit;
+use crate::report::figures::counted;
+use crate::report::history::panels::{LABEL_SIZE, NOTE_FONT};
+
+/// Width of the image, in pixels.
+const WIDTH: i32 = 1200;
+/// Left and right edge of the content, in pixels.
+const MARGIN: (i32, i32) = (28, 1172);
+/// Left and right edge of each row's axis, in pixels.
+const AXIS: (i32, i32) = (350, 970);
+/// Top of the content below the title and legend, in pixels.
+const TOP: i32 = 92;
+/// Height of a row, in pixels.
+const ROW_HEIGHT: i32 = 24;
+/// Height of the heading above each experiment configuration, in pixels.
+const HEADING_HEIGHT: i32 = 34;
+/// Radius of a dot, in pixels.
+const DOT_RADIUS: i32 = 5;
+
+/// Renders the plot as SVG.
+///
+/// # Errors
+/// Fails only because of a bug: the fonts and the output are in memory.
+pub fn svg(family: &Family) -> Result<String, DrawError> {
+    draw_plot(family).svg()
+}
+
+/// Renders the plot as a PNG that is 1200 pixels wide.
+///
+/// # Errors
+/// Fails only because of a bug: the fonts and the output are in memory.
+pub fn png(family: &Family) -> Result<Vec<u8>, DrawError> {
+    draw_plot(family).png()
+}
+
+fn draw_plot(family: &Family) -> Canvas {
+    let height = |setting: &Setting| HEADING_HEIGHT + ROW_HEIGHT * setting.rows.len() as i32;
+    let mut canvas = Canvas::new(WIDTH, TOP + family.settings.iter().map(height).sum::<i32>() + 20);
+    let title = truncate_to(&plot_title(family), MARGIN.1 - MARGIN.0, 22, true);
+    canvas.bold((MARGIN.0, 30), &title, 22, TEXT, Align::Start);
+    let items = vec![
+        Item::new(Swatch::Solid, SKY.with_opacity(60), "simulated, 5th to 95th percentile"),
+        Item::new(Swatch::Bar, BLUE, "simulated median (vertical line)"),
+        Item::new(Swatch::Dot, TEXT, "measured"),
+        Item::new(Swatch::Ring, MUTED, "measured but excluded: host was busy, or used for calibration"),
+    ];
+    legend::draw(&mut canvas, (MARGIN.0, 54), MARGIN.1, &[("", items)]);
+    let mut top = TOP;
+    for setting in &family.settings {
+        draw_setting(&mut canvas, top, setting);
+        top += height(setting);
+    }
+    canvas
+}
+
+/// The plot's title, such as `rollout: 3 of 26 metrics do not fit: ...`.
+fn plot_title(family: &Family) -> String {
+    let rows = || family.settings.iter().flat_map(|setting| &setting.rows);
+    let fails = |row: &&Figure| matches!(row.verdict, Verdict::Off | Verdict::TooWide);
+    let judged = rows().filter(|row| fails(row) || row.verdict == Verdict::Fits).count() as u64;
+    let mut failing: Vec<&str> = rows().filter(fails).map(|row| row.name.as_str()).collect();
+    let count = failing.len();
+    failing.dedup();
+    match count {
+        0 => format!("{}: simulation fits the measurements for all {}", family.name, counted(judged, "metric")),
+        _ => format!("{}: {count} of {} do not fit: {}", family.name, counted(judged, "metric"), failing.join(", ")),
+    }
+}
+
+fn draw_setting(canvas: &mut Canvas, top: i32, setting: &Setting) {
+    let params = truncate_to(&setting.params, MARGIN.1 - MARGIN.0, LABEL_SIZE, true);
+    canvas.bold((MARGIN.0, top + HEADING_HEIGHT / 2), &params, LABEL_SIZE, TEXT, Align::Start);
+    for (index, row) in setting.rows.iter().enumerate() {
+        draw_metric_row(canvas, top + HEADING_HEIGHT + ROW_HEIGHT * index as i32 + ROW_HEIGHT / 2, row);
+    }
+}
+
+/// Draws the row of one metric, vertically centred on `y`.
+fn draw_metric_row(canvas: &mut Canvas, y: i32, row: &Figure) {
+    let name = truncate_to(&row.name, AXIS.0 - MARGIN.0 - 80, LABEL_SIZE, false);
+    canvas.text((MARGIN.0 + 12, y), &name, LABEL_SIZE, TEXT, Align::Start);
+    canvas.line((AXIS.0, y), (AXIS.1, y), GRID);
+    let (word, ink) = match row.verdict {
+        Verdict::Fits => ("fits", GREEN),
+        Verdict::Off => ("does not fit", VERMILLION),
+        Verdict::TooWide => ("too wide", VERMILLION),
+        Verdict::NotJudged => ("excluded", MUTED),
+        Verdict::Fitted => ("calibrated", MUTED),
+    };
+    canvas.bold((MARGIN.1, y), word, NOTE_FONT, ink, Align::End);
+    let shown = row.measured.iter().copied().chain([row.low, row.high, row.median]).flatten();
+    let (from, to) = shown.fold((f64::INFINITY, f64::NEG_INFINITY), |(low, high), x| (low.min(x), high.max(x)));
+    if from > to {
+        canvas.text(
+            (AXIS.0 + 6, y),
+            "never occurred, in measurements or in simulation",
+            NOTE_FONT,
+            MUTED,
+            Align::Start,
+        );
+        return;
+    }
+    let x = |value: f64| x_position(value, from, to);
+    if let (Some(low), Some(high)) = (row.low, row.high) {
+        canvas.fill(x(low) - 1, y - 7, x(high) - x(low) + 2, 14, SKY.with_opacity(60));
+    }
+    if let Some(median) = row.median {
+        canvas.fill(x(median) - 1, y - 9, 3, 18, BLUE);
+    }
+    for (value, judged) in row.measured.iter().zip(&row.judged) {
+        let Some(value) = value else { continue };
+        if *judged {
+            canvas.dot((x(*value), y), DOT_RADIUS, TEXT)
+        } else {
+            canvas.ring((x(*value), y), DOT_RADIUS, MUTED)
+        }
+    }
+    let end = |value: f64| match row.unit {
+        Unit::Count => format!("{value:.0}"),
+        Unit::Seconds => format!("{value:.3} s"),
+    };
+    canvas.text((AXIS.0 - 12, y), &end(from), NOTE_FONT, MUTED, Align::End);
+    let never = row.measured.iter().filter(|value| value.is_none()).count();
+    let last = (to > from).then(|| end(to));
+    let never = (never > 0).then(|| format!("{never} absent"));
+    let told: Vec<String> = last.into_iter().chain(never).collect();
+    canvas.text((AXIS.1 + 12, y), &told.join(", "), NOTE_FONT, MUTED, Align::Start);
+}
+
+/// The x coordinate of a value on an axis that spans `from` to `to`, or the middle of the axis if they are equal.
+fn x_position(value: f64, from: f64, to: f64) -> i32 {
+    let share = if to > from { (value - from) / (to - from) } else { 0.5 };
+    AXIS.0 + 8 + (share * f64::from(AXIS.1 - AXIS.0 - 16)).round() as i32
+}

@@ -1,0 +1,142 @@
+//! Colours that colour-blind people can tell apart: Okabe and Ito, "Color Universal Design" (2008), and greys.
+
+use crate::world::messages::fact::{Loss, StepPhase};
+
+/// An RGB colour with an opacity in percent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Rgba {
+    pub(crate) rgb: (u8, u8, u8),
+    pub(crate) opacity: u8,
+}
+
+const fn opaque(r: u8, g: u8, b: u8) -> Rgba {
+    Rgba { rgb: (r, g, b), opacity: 100 }
+}
+
+impl Rgba {
+    /// The same colour with another opacity, in percent.
+    pub(crate) const fn with_opacity(self, opacity: u8) -> Rgba {
+        Rgba { opacity, ..self }
+    }
+}
+
+pub(crate) const ORANGE: Rgba = opaque(0xe6, 0x9f, 0x00);
+pub(crate) const SKY: Rgba = opaque(0x56, 0xb4, 0xe9);
+pub(crate) const GREEN: Rgba = opaque(0x00, 0x9e, 0x73);
+pub(crate) const YELLOW: Rgba = opaque(0xf0, 0xe4, 0x42);
+pub(crate) const BLUE: Rgba = opaque(0x00, 0x72, 0xb2);
+pub(crate) const VERMILLION: Rgba = opaque(0xd5, 0x5e, 0x00);
+pub(crate) const PURPLE: Rgba = opaque(0xcc, 0x79, 0xa7);
+/// The background of a chart.
+pub(crate) const WHITE: Rgba = opaque(0xff, 0xff, 0xff);
+/// Primary text.
+pub(crate) const TEXT: Rgba = opaque(0x22, 0x26, 0x2b);
+/// Secondary text.
+pub(crate) const MUTED: Rgba = opaque(0x5b, 0x63, 0x6e);
+/// Grid lines.
+pub(crate) const GRID: Rgba = opaque(0xe3, 0xe6, 0xea);
+/// Frames and axis lines.
+pub(crate) const AXIS_LINE: Rgba = opaque(0xa9, 0xb0, 0xb9);
+/// The background of a panel.
+pub(crate) const PANEL_FILL: Rgba = opaque(0xf7, 0xf8, 0xfa);
+
+/// All upgrade phases, in the order of the legend.
+pub(crate) const PHASES: [StepPhase; 12] = [
+    StepPhase::Premarked,
+    StepPhase::SurgeWait,
+    StepPhase::Cordoned,
+    StepPhase::Draining,
+    StepPhase::Detaching,
+    StepPhase::Transition,
+    StepPhase::Booting,
+    StepPhase::Joining,
+    StepPhase::Gate,
+    StepPhase::Soak,
+    StepPhase::Rollback,
+    StepPhase::Rebalancing,
+];
+
+/// The colour of an upgrade phase: warm while a node drains, blue while it is replaced, green while it rejoins.
+pub(crate) const fn phase_color(phase: StepPhase) -> Rgba {
+    match phase {
+        StepPhase::Premarked => opaque(0xbb, 0xbb, 0xbb),
+        StepPhase::SurgeWait => opaque(0xd8, 0xc3, 0x9a),
+        StepPhase::Cordoned => YELLOW,
+        StepPhase::Draining => ORANGE,
+        StepPhase::Detaching => PURPLE,
+        StepPhase::Transition => BLUE,
+        StepPhase::Booting => SKY,
+        StepPhase::Joining => GREEN,
+        StepPhase::Gate => opaque(0x4b, 0x4b, 0x4b),
+        StepPhase::Soak => opaque(0xa6, 0xd9, 0xc8),
+        StepPhase::Rollback => opaque(0x88, 0x11, 0x44),
+        StepPhase::Rebalancing => opaque(0x99, 0x44, 0x00),
+    }
+}
+
+/// Whether text on the phase's colour must be white.
+pub(crate) const fn phase_is_dark(phase: StepPhase) -> bool {
+    match phase {
+        StepPhase::Transition | StepPhase::Joining | StepPhase::Gate | StepPhase::Rollback | StepPhase::Rebalancing => {
+            true
+        }
+        StepPhase::Premarked
+        | StepPhase::SurgeWait
+        | StepPhase::Cordoned
+        | StepPhase::Draining
+        | StepPhase::Detaching
+        | StepPhase::Booting
+        | StepPhase::Soak => false,
+    }
+}
+
+/// The colour of a cause of request loss.
+pub(crate) const fn loss_color(loss: Loss) -> Rgba {
+    match loss {
+        Loss::Refused => VERMILLION,
+        Loss::Reset => PURPLE,
+        Loss::BlackHole => opaque(0x00, 0x00, 0x00),
+        Loss::NoEndpoint => BLUE,
+        Loss::Overload => ORANGE,
+        Loss::StreamDropped => SKY,
+        // Green is not used here, because it signals success.
+        Loss::NoTarget => opaque(0x88, 0x11, 0x44),
+        Loss::ServerError => opaque(0x99, 0x44, 0x00),
+        Loss::Dns => opaque(0x66, 0x66, 0x66),
+    }
+}
+
+/// The shade for the Kubernetes version at `index` among `of` versions. The oldest is the lightest.
+pub(crate) fn version_shade(index: usize, of: usize) -> Rgba {
+    let share = |light: u32, dark: u32| {
+        let steps = (of.max(2) - 1) as u32;
+        let index = (index as u32).min(steps);
+        (light - (light - dark) * index / steps) as u8
+    };
+    opaque(share(0xe4, 0x9d), share(0xe8, 0xb2), share(0xed, 0xca))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_phase_and_loss_cause_has_a_unique_colour() {
+        for (index, &one) in PHASES.iter().enumerate() {
+            for &other in &PHASES[..index] {
+                assert_ne!(phase_color(one), phase_color(other), "{one:?} {other:?}");
+            }
+        }
+        for (index, &one) in Loss::ALL.iter().enumerate() {
+            for &other in &Loss::ALL[..index] {
+                assert_ne!(loss_color(one), loss_color(other), "{one:?} {other:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn newer_versions_are_darker() {
+        let shades: Vec<u8> = (0..4).map(|index| version_shade(index, 4).rgb.0).collect();
+        assert!(shades.windows(2).all(|pair| pair[0] > pair[1]), "{shades:?}");
+    }
+}

@@ -1,0 +1,299 @@
+//! Distributions over seeds: lost requests, upgrade duration, and the share of runs without a loss over time.
+
+pub use super::canvas::DrawError;
+use super::canvas::{Align, Canvas, truncate_to};
+use super::legend::{self, Item, Swatch};
+use super::palette::{AXIS_LINE, BLUE, GREEN, GRID, MUTED, ORANGE, PANEL_FILL, PURPLE, Rgba, SKY, TEXT, VERMILLION};
+use crate::prove::compare::Comparison;
+use crate::prove::report::{Method, Proof, Stage};
+use crate::prove::sweep::Sweep;
+use crate::report::figures::{about, counted, length};
+use crate::report::history::panels::{LABEL_SIZE, NOTE_FONT};
+use crate::statistics::binomial::clopper_pearson;
+
+/// The size of the chart, in pixels.
+const SIZE: (i32, i32) = (1200, 760);
+/// The left and right edge of the content, in pixels.
+const MARGIN: (i32, i32) = (28, 1172);
+/// Pointwise confidence level of the band around the share of runs without a loss.
+const CONFIDENCE: f64 = 0.95;
+/// The colours of the series, in order.
+const SERIES_COLORS: [Rgba; 6] = [BLUE, ORANGE, GREEN, VERMILLION, SKY, PURPLE];
+
+/// One series, which appears in every panel.
+struct Series<'a> {
+    name: String,
+    sweep: &'a Sweep,
+    ink: Rgba,
+    /// This series' index and the number of series. Overlapping series are drawn as alternating dashes.
+    turn: (i32, i32),
+}
+
+/// A chart of the distributions over seeds.
+pub struct Pictures(Canvas);
+
+impl Pictures {
+    /// The distributions of a proof's random runs, by number of faults. `None` if the proof has no random runs.
+    pub fn of_proof(proof: &Proof) -> Option<Pictures> {
+        let sampled = proof.stages.iter().filter(|stage| stage.method == Method::Sampled);
+        let name = |stage: &Stage| match stage.faults {
+            0 => "no fault".to_owned(),
+            faults => format!("{} at random times", counted(u64::from(faults), "fault")),
+        };
+        Pictures::of(&proof.scenario.name, sampled.map(|stage| (name(stage), &stage.tally.sweep)))
+    }
+    /// The distributions of a comparison's top-ranked variants, as many as there are colours.
+    pub fn of_comparison(found: &Comparison) -> Option<Pictures> {
+        let name = match found.rows.len() > SERIES_COLORS.len() {
+            true => format!("{}, top {} of {} variants", found.scenario.name, SERIES_COLORS.len(), found.rows.len()),
+            false => found.scenario.name.clone(),
+        };
+        // The legend has two rows of three entries.
+        let label = |rank: usize, label: &str| truncate_to(&format!("#{rank} {label}"), 260, NOTE_FONT, false);
+        Pictures::of(&name, found.rows.iter().zip(1..).map(|(row, rank)| (label(rank, &row.label), &row.sweep)))
+    }
+    fn of<'a>(scenario: &str, sweeps: impl Iterator<Item = (String, &'a Sweep)>) -> Option<Pictures> {
+        let some = sweeps.filter(|(_, sweep)| sweep.runs() > 0);
+        let mut lines: Vec<Series<'_>> =
+            some.zip(SERIES_COLORS).map(|((name, sweep), ink)| Series { name, sweep, ink, turn: (0, 1) }).collect();
+        let all = lines.len() as i32;
+        lines.iter_mut().zip(0..).for_each(|(line, place)| line.turn = (place, all));
+        (!lines.is_empty()).then(|| Pictures(draw_chart(scenario, &lines)))
+    }
+    /// Renders the chart as SVG.
+    ///
+    /// # Errors
+    /// Only because of a bug: the fonts and the output are in memory.
+    pub fn svg(&self) -> Result<String, DrawError> {
+        self.0.svg()
+    }
+    /// Renders the chart as a PNG that is 1200 pixels wide.
+    ///
+    /// # Errors
+    /// Only because of a bug: the fonts and the output are in memory.
+    pub fn png(&self) -> Result<Vec<u8>, DrawError> {
+        self.0.png()
+    }
+}
+
+/// A panel's edges in pixels, and the value at its right edge.
+#[derive(Clone, Copy)]
+struct Frame {
+    x: (i32, i32),
+    y: (i32, i32),
+    most: f64,
+}
+
+impl Frame {
+    fn x_pixel(self, value: f64) -> i32 {
+        self.x.0 + (value / self.most * f64::from(self.x.1 - self.x.0)).round() as i32
+    }
+    fn y_pixel(self, share: f64) -> i32 {
+        self.y.1 - (share * f64::from(self.y.1 - self.y.0)).round() as i32
+    }
+}
+
+fn draw_chart(scenario: &str, lines: &[Series<'_>]) -> Canvas {
+    let mut canvas = Canvas::new(SIZE.0, SIZE.1);
+    let title = truncate_to(&chart_title(scenario, lines), MARGIN.1 - MARGIN.0, 22, true);
+    canvas.bold((MARGIN.0, 30), &title, 22, TEXT, Align::Start);
+    let item = |line: &Series<'_>| {
+        Item::new(Swatch::Bar, line.ink, format!("{} ({})", line.name, counted(line.sweep.runs(), "run")))
+    };
+    legend::draw(&mut canvas, (MARGIN.0, 50), MARGIN.1, &[("", lines.iter().map(item).collect())]);
+    draw_lost_requests(&mut canvas, lines);
+    draw_durations(&mut canvas, lines);
+    draw_survival_curve(&mut canvas, lines);
+    canvas
+}
+
+/// The chart's title.
+fn chart_title(scenario: &str, lines: &[Series<'_>]) -> String {
+    match lines {
+        [line] => {
+            let (runs, losing) = (line.sweep.runs(), line.sweep.losing());
+            match line.sweep.first_lost.keys().next() {
+                None => format!("{scenario}: no requests lost in {}", counted(runs, "run")),
+                Some(first) => {
+                    format!(
+                        "{scenario}: {losing} of {} lost requests; earliest loss after {}",
+                        counted(runs, "run"),
+                        length(*first as f64)
+                    )
+                }
+            }
+        }
+        lines => {
+            let sound = lines.iter().filter(|line| line.sweep.losing() == 0).count();
+            format!("{scenario}: {sound} of {} configurations lost no requests in any run", lines.len())
+        }
+    }
+}
+
+fn draw_axes(canvas: &mut Canvas, frame: Frame, title: &str, ticks: &[(i32, String)]) {
+    canvas.fill(frame.x.0, frame.y.0, frame.x.1 - frame.x.0, frame.y.1 - frame.y.0, PANEL_FILL);
+    for percent in [0, 25, 50, 75, 100] {
+        let y = frame.y_pixel(f64::from(percent) / 100.0);
+        canvas.line((frame.x.0, y), (frame.x.1, y), GRID);
+        canvas.text((frame.x.0 - 8, y), &format!("{percent}%"), NOTE_FONT, MUTED, Align::End);
+    }
+    for (x, text) in ticks {
+        canvas.line((*x, frame.y.0), (*x, frame.y.1), GRID);
+        canvas.text((*x, frame.y.1 + 16), text, NOTE_FONT, MUTED, Align::Middle);
+    }
+    canvas.line((frame.x.0, frame.y.1), (frame.x.1, frame.y.1), AXIS_LINE);
+    canvas.bold((frame.x.0, frame.y.0 - 16), title, LABEL_SIZE, TEXT, Align::Start);
+}
+
+/// The path of a step function, extended to the right edge.
+fn step_path(frame: Frame, start: f64, points: impl Iterator<Item = (i32, f64)>) -> Vec<(i32, i32)> {
+    let mut path = vec![(frame.x.0, frame.y_pixel(start))];
+    let mut level = start;
+    for (x, share) in points {
+        path.extend([(x, frame.y_pixel(level)), (x, frame.y_pixel(share))]);
+        level = share;
+    }
+    path.push((frame.x.1, frame.y_pixel(level)));
+    path
+}
+
+/// Draws each series in full, and then its dashes, so that overlapping series all stay visible.
+fn draw_series<'a>(canvas: &mut Canvas, lines: &'a [Series<'a>], outline: impl Fn(&'a Series<'a>) -> Vec<(i32, i32)>) {
+    let paths: Vec<Vec<(i32, i32)>> = lines.iter().map(outline).collect();
+    for (line, outline) in lines.iter().zip(&paths) {
+        canvas.path(outline.clone(), line.ink, 2);
+    }
+    for (line, outline) in lines.iter().zip(&paths).filter(|_| lines.len() > 1) {
+        dashes(outline, line.turn).into_iter().for_each(|dash| canvas.path(dash.to_vec(), line.ink, 2));
+    }
+}
+
+/// The dashes of one series along a path. They depend on the position in the chart, so that the dashes of series with
+/// the same path interleave.
+fn dashes(path: &[(i32, i32)], (turn, of): (i32, i32)) -> Vec<[(i32, i32); 2]> {
+    /// The length of a dash, in pixels.
+    const DASH_LENGTH: i32 = 9;
+    let mut dashes = Vec::new();
+    for ends in path.windows(2) {
+        let [(x, y), (to_x, to_y)] = [ends[0], ends[1]];
+        let is_level = y == to_y;
+        let (from, to) = if is_level { (x.min(to_x), x.max(to_x)) } else { (y.min(to_y), y.max(to_y)) };
+        let own =
+            (from.div_euclid(DASH_LENGTH)..=to.div_euclid(DASH_LENGTH)).filter(|part| part.rem_euclid(of) == turn);
+        dashes.extend(own.filter_map(|part| {
+            let (start, end) = ((part * DASH_LENGTH).max(from), ((part + 1) * DASH_LENGTH).min(to));
+            let at = |along: i32| if is_level { (along, y) } else { (x, along) };
+            (start < end).then(|| [at(start), at(end)])
+        }));
+    }
+    dashes
+}
+
+/// The cumulative distribution: each value with the share of `all` runs that do not exceed it.
+fn cumulative_shares<'a>(
+    counts: impl Iterator<Item = (&'a u64, &'a u64)>,
+    all: u64,
+) -> impl Iterator<Item = (f64, f64)> {
+    let mut so_far = 0_u64;
+    counts.map(move |(value, count)| {
+        so_far = so_far.saturating_add(*count);
+        (*value as f64, so_far as f64 / all.max(1) as f64)
+    })
+}
+
+/// The cumulative distribution of lost requests, on a logarithmic axis that starts at zero.
+fn draw_lost_requests(canvas: &mut Canvas, lines: &[Series<'_>]) {
+    let most = lines.iter().filter_map(|line| line.sweep.lost.keys().next_back()).max().copied().unwrap_or_default();
+    let decades = (1..).find(|decades| most < 10_u64.saturating_pow(*decades)).unwrap_or(1);
+    // Zero is drawn at position 0, one at 1, ten at 2, and so on.
+    let place = |lost: f64| if lost < 1.0 { 0.0 } else { 1.0 + libm::log10(lost) };
+    let frame = Frame { x: (84, 580), y: (130, 370), most: f64::from(decades) + 1.0 };
+    let label = |power: u32| match power {
+        0 => (frame.x_pixel(0.0), "none".to_owned()),
+        power => (frame.x_pixel(f64::from(power)), crate::report::figures::count(10_u64.saturating_pow(power - 1))),
+    };
+    let ticks: Vec<(i32, String)> = (0..=decades + 1).map(label).collect();
+    draw_axes(canvas, frame, "share of runs that lost at most this many requests", &ticks);
+    draw_series(canvas, lines, |line| {
+        let shares = cumulative_shares(line.sweep.lost.iter(), line.sweep.runs());
+        step_path(frame, 0.0, shares.map(|(lost, share)| (frame.x_pixel(place(lost)), share)))
+    });
+}
+
+/// Rounds the end of a time axis up, in seconds.
+fn round_axis_end(seconds: f64) -> f64 {
+    let minutes = [1.0, 2.0, 5.0, 10.0, 15.0, 20.0, 30.0, 45.0, 60.0, 90.0, 120.0, 180.0, 300.0, 600.0, 1_440.0];
+    let nice = minutes.iter().map(|minutes| minutes * 60.0).find(|nice| *nice >= seconds);
+    nice.unwrap_or_else(|| libm::ceil(seconds / 86_400.0) * 86_400.0)
+}
+
+fn time_ticks(frame: Frame) -> Vec<(i32, String)> {
+    let tick = |part: i32| frame.most * f64::from(part) / 5.0;
+    (0..=5).map(|part| (frame.x_pixel(tick(part)), about(tick(part)))).collect()
+}
+
+/// The cumulative distribution of the upgrade's duration.
+fn draw_durations(canvas: &mut Canvas, lines: &[Series<'_>]) {
+    let longest = lines.iter().filter_map(|line| line.sweep.seconds.keys().next_back()).max().copied();
+    let frame = Frame { x: (676, 1172), y: (130, 370), most: round_axis_end(longest.unwrap_or(60) as f64) };
+    draw_axes(canvas, frame, "share of upgrades completed within this time", &time_ticks(frame));
+    draw_series(canvas, lines, |line| {
+        let shares = cumulative_shares(line.sweep.seconds.iter(), line.sweep.runs());
+        step_path(frame, 0.0, shares.map(|(at, share)| (frame.x_pixel(at), share)))
+    });
+}
+
+/// The share of runs without a loss over time, with a confidence band if there is one series.
+fn draw_survival_curve(canvas: &mut Canvas, lines: &[Series<'_>]) {
+    let lasts =
+        lines.iter().flat_map(|line| [line.sweep.seconds.keys().next_back(), line.sweep.first_lost.keys().next_back()]);
+    let last = lasts.flatten().max().copied().unwrap_or(60);
+    let frame = Frame { x: (84, 1172), y: (450, 690), most: round_axis_end(last as f64) };
+    let title = match lines {
+        [_] => "share of runs with no lost requests so far (shaded: pointwise 95% confidence interval)",
+        _ => "share of runs with no lost requests so far",
+    };
+    draw_axes(canvas, frame, title, &time_ticks(frame));
+    canvas.text((frame.x.1, frame.y.1 + 36), "time since the start of the run", NOTE_FONT, MUTED, Align::End);
+    if let [line] = lines {
+        draw_confidence_band(canvas, frame, line);
+    }
+    draw_series(canvas, lines, |line| {
+        let lost = cumulative_shares(line.sweep.first_lost.iter(), line.sweep.runs());
+        step_path(frame, 1.0, lost.map(|(at, share)| (frame.x_pixel(at), 1.0 - share)))
+    });
+}
+
+fn draw_confidence_band(canvas: &mut Canvas, frame: Frame, line: &Series<'_>) {
+    let runs = line.sweep.runs();
+    let (mut left, mut lost) = (frame.x.0, 0_u64);
+    let ends = line.sweep.first_lost.iter().map(|(at, count)| (frame.x_pixel(*at as f64), *count));
+    for (right, count) in ends.chain([(frame.x.1, 0)]) {
+        let share = clopper_pearson(runs.saturating_sub(lost), runs, CONFIDENCE);
+        let (top, bottom) = (frame.y_pixel(share.high), frame.y_pixel(share.low));
+        canvas.fill(left, top, (right - left).max(0), (bottom - top).max(1), line.ink.with_opacity(18));
+        (left, lost) = (right, lost.saturating_add(count));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn dashes_of_overlapping_series_cover_the_path_exactly_once() {
+        let outline = [(10, 50), (100, 50), (100, 20)];
+        let all: Vec<[(i32, i32); 2]> = (0..3).flat_map(|turn| dashes(&outline, (turn, 3))).collect();
+        let length: i32 = all.iter().map(|[from, to]| (to.0 - from.0) + (to.1 - from.1)).sum();
+        assert_eq!(length, 90 + 30);
+        assert!(all.iter().enumerate().all(|(at, dash)| !all[..at].contains(dash)));
+    }
+
+    #[test]
+    fn cumulative_distribution_ends_at_100_percent() {
+        let frame = Frame { x: (0, 100), y: (10, 210), most: 100.0 };
+        let shares = cumulative_shares([(&30, &25), (&60, &25)].into_iter(), 50);
+        let outline = step_path(frame, 0.0, shares.map(|(at, share)| (frame.x_pixel(at), share)));
+        assert!(outline.contains(&(30, 110)) && outline.ends_with(&[(60, 10), (100, 10)]), "{outline:?}");
+    }
+}

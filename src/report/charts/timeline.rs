@@ -1,0 +1,453 @@
+//! Draws an upgrade on one time axis: node lanes, etcd failure tolerance, API availability and clients, ready pods, and
+//! lost requests.
+//!
+//! Up to about two dozen nodes get a lane each. Larger clusters get a pair of area charts for each node pool. SVG and
+//! PNG are rendered from the same shapes with embedded fonts, so equal runs give identical bytes.
+
+use std::cmp::Reverse;
+
+pub use super::canvas::DrawError;
+use super::canvas::{Align, Canvas, text_width, truncate_to};
+use super::legend::{self, Item, Swatch};
+use super::palette::{self, GREEN, GRID, MUTED, ORANGE, PANEL_FILL, TEXT, VERMILLION, WHITE};
+use crate::base::{ColdSort, Version};
+use crate::observe::trace::Trace;
+use crate::report::figures::{clock, clock_with_hours, count, counted};
+use crate::report::finding::title;
+use crate::report::history::api_clients::{self, ClientSeries};
+use crate::report::history::lanes::{Lane, LaneKind, lanes};
+use crate::report::history::panels::{self, Axis, NOTE_FONT, PanelArea, RequestSeries};
+use crate::report::history::series::{self, LossMark, ReadyPods};
+use crate::report::history::{fault_marks, rows};
+use crate::report::sections::bars::phase_with_meaning;
+use crate::sim::Outcome;
+use crate::sim::outcome::{Requests, Verdict};
+use crate::world::messages::fact::{Fact, Loss};
+
+/// Size of the image, in pixels.
+const IMAGE_SIZE: (i32, i32) = (1200, 800);
+/// Left and right edge of the time axis, in pixels.
+const AXIS_EDGES: (i32, i32) = (212, 1172);
+/// Left and right edge of the title and legend, in pixels.
+const MARGIN: (i32, i32) = (28, 1172);
+/// Top of the content below the title and verdict, in pixels.
+const TOP: i32 = 88;
+/// Space between two panels, in pixels.
+const GAP: i32 = 14;
+/// The maximum number of workloads that get a panel. Only one workload does if the node lanes need the space.
+const WORKLOAD_PANELS: usize = 3;
+/// The maximum number of node pool panels. If there are more pools, the smallest share the last panel.
+const POOL_PANELS: usize = 3;
+
+/// Renders the timeline as SVG.
+///
+/// # Errors
+/// Fails only because of a bug: the fonts and the output are in memory.
+pub fn svg(outcome: &Outcome, trace: &Trace) -> Result<String, DrawError> {
+    draw_timeline(outcome, trace).svg()
+}
+
+/// Renders the timeline as a PNG of 1200 by 800 pixels.
+///
+/// # Errors
+/// Fails only because of a bug: the fonts and the output are in memory.
+pub fn png(outcome: &Outcome, trace: &Trace) -> Result<Vec<u8>, DrawError> {
+    draw_timeline(outcome, trace).png()
+}
+
+/// The lanes and time series that the timeline shows.
+struct TimelineData {
+    lanes: Vec<Lane>,
+    versions: Vec<Version>,
+    apps: Vec<ReadyPods>,
+    losses: Vec<LossMark>,
+    exposed: Vec<(f64, f64)>,
+    clients: Vec<ClientSeries>,
+}
+
+fn draw_timeline(outcome: &Outcome, trace: &Trace) -> Canvas {
+    let lanes = lanes(outcome, trace);
+    let axis = time_axis(&lanes, trace);
+    let story = TimelineData {
+        versions: all_versions(trace),
+        apps: series::ready_pods(trace, axis.from),
+        losses: series::losses(trace),
+        exposed: series::at_risk_intervals(trace),
+        clients: api_clients::over_time(trace),
+        lanes,
+    };
+    let mut canvas = Canvas::new(IMAGE_SIZE.0, IMAGE_SIZE.1);
+    draw_heading(&mut canvas, outcome, trace);
+    let legend = legend_rows(outcome, trace, &story);
+    // Measure the legend on a scratch canvas, so that it can be aligned with the bottom edge.
+    let height = legend::draw(&mut Canvas::new(0, 0), (MARGIN.0, 0), MARGIN.1, &legend);
+    let bottom = IMAGE_SIZE.1 - 14 - height;
+    legend::draw(&mut canvas, (MARGIN.0, bottom), MARGIN.1, &legend);
+    draw_panels(&mut canvas, &axis, bottom - 50, outcome, trace, &story);
+    canvas
+}
+
+/// Draws the title, the verdict, and the seed and hashes that identify the run.
+fn draw_heading(canvas: &mut Canvas, outcome: &Outcome, trace: &Trace) {
+    let title = title(outcome, Some(trace));
+    let room = MARGIN.1 - MARGIN.0;
+    let size = [24, 22, 20, 18, 16].into_iter().find(|&size| text_width(&title, size, true) <= room).unwrap_or(16);
+    canvas.bold((MARGIN.0, 32), &truncate_to(&title, room, size, true), size, TEXT, Align::Start);
+    let (word, ink) = match outcome.verdict {
+        Verdict::Holds => ("HOLDS", GREEN),
+        Verdict::Refuted => ("REFUTED", VERMILLION),
+        Verdict::Undecided => ("UNDECIDED", palette::phase_color(crate::world::messages::fact::StepPhase::Gate)),
+    };
+    let width = text_width(word, NOTE_FONT, true) + 16;
+    canvas.fill(MARGIN.0, 54, width, 18, ink);
+    canvas.bold((MARGIN.0 + width / 2, 63), word, NOTE_FONT, WHITE, Align::Middle);
+    let hash: String = outcome.scenario.hash.chars().take(12).collect();
+    let run = format!(
+        "seed {}   scenario {hash}   model {}   {}   {}",
+        outcome.seed,
+        outcome.model_version,
+        counted(outcome.requests.sent, "request"),
+        counted(outcome.pods.moves, "pod move")
+    );
+    let x = MARGIN.0 + width + 12;
+    canvas.text((x, 63), &truncate_to(&run, MARGIN.1 - x, NOTE_FONT, false), NOTE_FONT, MUTED, Align::Start);
+}
+
+/// The time axis, from just before the first upgrade step to the end of the run.
+fn time_axis(lanes: &[Lane], trace: &Trace) -> Axis {
+    let to = trace.end.secs_f64();
+    let starts = lanes.iter().flat_map(|lane| &lane.phases).map(|&((from, _), _)| from);
+    let first = starts.fold(to, f64::min);
+    let first = if first < to { first } else { 0.0 };
+    let from = (first - (to - first) * 0.02).max(0.0);
+    Axis { left: AXIS_EDGES.0, right: AXIS_EDGES.1, from, to: to.max(from + 1.0) }
+}
+
+/// All Kubernetes versions in the run, oldest first.
+fn all_versions(trace: &Trace) -> Vec<Version> {
+    let registered = trace.records.iter().filter_map(|record| {
+        let Fact::NodeRegistered { version, .. } = record.fact else { return None };
+        Some(version)
+    });
+    let mut all: Vec<Version> = trace.versions.iter().copied().chain(registered).collect();
+    all.sort_unstable();
+    all.dedup();
+    all
+}
+
+/// Draws the panels from `TOP` down to `bottom`, and the time axis below them.
+fn draw_panels(canvas: &mut Canvas, axis: &Axis, bottom: i32, outcome: &Outcome, trace: &Trace, story: &TimelineData) {
+    let first = TOP + fault_marks::height(&outcome.faults_fired);
+    let etcd = if outcome.etcd.is_some() { 54 } else { 0 };
+    let losses = if story.losses.is_empty() { 56 } else { 84 };
+    let clients = story.clients.len() as i32 * panels::CLIENT_ROW;
+    let app = |shown: usize| if shown > 2 { 44 } else { 52 };
+    let note = |left_out: &str| if left_out.is_empty() { 0 } else { 16 };
+    // The height left for the node lanes if these workloads get panels.
+    let room = |(shown, left_out): &(Vec<&ReadyPods>, String)| {
+        let apps = shown.len() as i32 * (app(shown.len()) + GAP) + note(left_out);
+        let gaps = if clients > 0 { 4 * GAP } else { 3 * GAP };
+        bottom - first - (etcd + 26 + clients + apps + losses + gaps)
+    };
+    let mut apps = worst_apps(&story.apps, &outcome.requests, WORKLOAD_PANELS);
+    if !lanes_fit(&story.lanes, room(&apps)) {
+        apps = worst_apps(&story.apps, &outcome.requests, 1);
+    }
+    let room = room(&apps);
+    let (shown, left_out) = apps;
+    let (app, note) = (app(shown.len()), note(&left_out));
+    let rows = rows_height(&story.lanes, room);
+    let spare = (room - rows).max(0);
+    // Height that the lanes do not need goes to the workload and request panels.
+    let app = app + spare / 2 / (shown.len() as i32).max(1);
+    let losses = losses + spare - spare / 2;
+    let mut top = first;
+    let mut next = |height: i32| {
+        let place = PanelArea { top, height };
+        top += height + if height > 0 { GAP } else { 0 };
+        place
+    };
+    let lanes = next(rows);
+    let (etcd, api, clients) = (next(etcd), next(26), next(clients));
+    let apps: Vec<PanelArea> = shown.iter().map(|_| next(app)).collect();
+    let note = next(note);
+    let losses = next(losses);
+    let all = PanelArea { top: first, height: losses.top + losses.height - first };
+    draw_grid(canvas, axis, all, &[&[etcd, api][..], &apps, &[losses]].concat());
+    draw_rows(canvas, axis, lanes, story);
+    if outcome.etcd.is_some() {
+        panels::draw_etcd(canvas, axis, etcd, &series::etcd_tolerance(trace));
+    }
+    panels::draw_api(canvas, axis, api, &series::api_health(trace));
+    panels::draw_api_clients(canvas, axis, clients, &story.clients);
+    for (place, app) in apps.into_iter().zip(shown) {
+        panels::draw_ready_pods(canvas, axis, place, app);
+    }
+    if !left_out.is_empty() {
+        canvas.text((axis.left, note.top + 4), &left_out, NOTE_FONT, MUTED, Align::Start);
+    }
+    let asked = RequestSeries { rates: &series::request_rates(trace), marks: &story.losses, exposed: &story.exposed };
+    panels::draw_requests(canvas, axis, losses, &asked);
+    fault_marks::draw(canvas, axis, all, &outcome.faults_fired);
+}
+
+/// Selects the workloads that get a panel, by most lost requests and then by lowest share of ready pods. Also returns a
+/// note on the other workloads.
+fn worst_apps<'a>(apps: &'a [ReadyPods], requests: &Requests, most: usize) -> (Vec<&'a ReadyPods>, String) {
+    let mut sorted: Vec<&ReadyPods> = apps.iter().filter(|app| app.most > 0).collect();
+    let lost = |app: &ReadyPods| requests.by_app.get(&app.app).map_or(0, |share| share.lost);
+    sorted.cold_sort_by_key(|app| (Reverse(lost(app)), app.fewest * 10_000 / app.most.max(1), app.app.clone()));
+    let left_out = sorted.split_off(sorted.len().min(most));
+    let words = match left_out.iter().min_by_key(|app| app.fewest * 10_000 / app.most.max(1)) {
+        None => String::new(),
+        Some(app) => format!(
+            "{} more {} not shown; lowest share of ready pods among them: {}%",
+            left_out.len(),
+            if left_out.len() == 1 { "workload" } else { "workloads" },
+            app.fewest * 100 / app.most.max(1)
+        ),
+    };
+    (sorted, words)
+}
+
+/// Draws the panel backgrounds, vertical grid lines at round times, and the time labels below them.
+fn draw_grid(canvas: &mut Canvas, axis: &Axis, all: PanelArea, grounds: &[PanelArea]) {
+    for ground in grounds.iter().filter(|ground| ground.height > 0) {
+        canvas.fill(axis.left, ground.top, axis.width(), ground.height, PANEL_FILL);
+    }
+    let step = tick_interval(axis.to - axis.from);
+    let bottom = all.top + all.height;
+    // Use one format for all ticks, including those before the 100th minute of a long run.
+    let hours = axis.to >= 6000.0;
+    let mut at = (axis.from / step).ceil() * step;
+    while at <= axis.to {
+        let x = axis.x(at);
+        canvas.line((x, all.top - 4), (x, bottom + 4), GRID);
+        let label = if hours { clock_with_hours(at) } else { clock(at) };
+        canvas.text((x, bottom + 14), &label, NOTE_FONT, MUTED, Align::Middle);
+        at += step;
+    }
+    let unit = if hours { "hours:minutes:seconds" } else { "minutes:seconds" };
+    canvas.text((axis.left - 40, bottom + 14), unit, NOTE_FONT, MUTED, Align::End);
+}
+
+/// The smallest round interval, in seconds, that gives at most twelve ticks.
+fn tick_interval(seconds: f64) -> f64 {
+    const ROUND_INTERVALS: [u32; 16] = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 14_400, 43_200];
+    let fits = |step: &f64| seconds / step <= 12.0;
+    ROUND_INTERVALS
+        .into_iter()
+        .map(f64::from)
+        .find(fits)
+        .unwrap_or_else(|| (seconds / 12.0 / 86_400.0).ceil() * 86_400.0)
+}
+
+/// Groups the lanes by node pool, largest first, and merges the smallest pools if there are too many.
+fn group_by_pool(lanes: &[Lane]) -> Vec<(String, Vec<&Lane>)> {
+    let mut pools: Vec<(String, Vec<&Lane>)> = Vec::new();
+    for lane in lanes {
+        let LaneKind::Pool(name) = &lane.kind else { continue };
+        match pools.iter_mut().find(|(other, _)| other == name) {
+            Some((_, members)) => members.push(lane),
+            None => pools.push((name.clone(), vec![lane])),
+        }
+    }
+    pools.cold_sort_by_key(|(_, members)| std::cmp::Reverse(members.len()));
+    if pools.len() > POOL_PANELS {
+        let rest = pools.split_off(POOL_PANELS - 1);
+        let name = format!("{} other node pools", rest.len());
+        pools.push((name, rest.into_iter().flat_map(|(_, members)| members).collect()));
+    }
+    pools
+}
+
+/// The number of lanes that keep their own row when the workers are drawn as node pools.
+fn ungrouped_lane_count(lanes: &[Lane]) -> usize {
+    let singles = lanes.iter().filter(|lane| !matches!(lane.kind, LaneKind::Pool(_))).count();
+    if singles <= 9 { singles } else { 0 }
+}
+
+fn rows_height(lanes: &[Lane], room: i32) -> i32 {
+    let count = lanes.len() as i32;
+    if lanes_fit(lanes, room) { (room / count.max(1)).min(rows::MAX_HEIGHT) * count } else { room }
+}
+
+fn lanes_fit(lanes: &[Lane], room: i32) -> bool {
+    lanes.len() as i32 * rows::MIN_HEIGHT <= room
+}
+
+fn draw_rows(canvas: &mut Canvas, axis: &Axis, place: PanelArea, story: &TimelineData) {
+    let lanes = &story.lanes;
+    if lanes_fit(lanes, place.height) {
+        rows::draw_nodes(canvas, axis, place, lanes, &story.versions);
+        return;
+    }
+    let singles = ungrouped_lane_count(lanes);
+    let height = singles as i32 * (rows::MIN_HEIGHT + 1);
+    let above = PanelArea { top: place.top, height };
+    rows::draw_nodes(canvas, axis, above, &lanes[..singles], &story.versions);
+    let pools = group_by_pool(lanes);
+    let gap = 12;
+    // A node pool that is not upgraded has no phases to show, and needs only half the height.
+    let shares = |members: &[&Lane]| if members.iter().any(|lane| !lane.phases.is_empty()) { 2 } else { 1 };
+    let all: i32 = pools.iter().map(|(_, members)| shares(members)).sum();
+    let each = (place.height - height - gap * pools.len() as i32) / all.max(1);
+    let mut top = place.top + height + gap;
+    for (name, members) in &pools {
+        let height = each * shares(members);
+        rows::draw_pool(canvas, axis, PanelArea { top, height }, name, members, &story.versions);
+        top += height + gap;
+    }
+}
+
+fn legend_rows(outcome: &Outcome, trace: &Trace, story: &TimelineData) -> Vec<(&'static str, Vec<Item>)> {
+    let phases = rows::phases_used(&story.lanes);
+    let phases = phases
+        .into_iter()
+        .map(|phase| Item::new(Swatch::Solid, palette::phase_color(phase), phase_with_meaning(phase.name())));
+    let version = |version: &Version| {
+        Item::new(Swatch::Solid, rows::version_color(*version, &story.versions), version.to_string())
+    };
+    let mut state: Vec<Item> = story.versions.iter().take(6).map(version).collect();
+    if story.lanes.iter().any(|lane| !lane.unready.is_empty()) {
+        state.push(Item::new(Swatch::Bar, TEXT, "node not Ready"));
+    }
+    let api = series::api_health(trace);
+    if api.iter().any(|&(_, api)| api == series::ApiHealth::Some) {
+        state.push(Item::new(Swatch::Hatched, ORANGE, "some API requests fail"));
+    }
+    let no_api = api.iter().any(|&(_, api)| api == series::ApiHealth::None);
+    let no_quorum = outcome.etcd.is_some() && series::etcd_tolerance(trace).iter().any(|&(_, margin)| margin < 0);
+    let cut = |all: bool| {
+        let mut steps = story.clients.iter().flat_map(|kind| &kind.steps);
+        steps.any(|(_, is)| is.served < is.all && (is.served == 0) == all)
+    };
+    if cut(false) {
+        state.push(Item::new(Swatch::Solid, ORANGE, "some components lost API access"));
+    }
+    if cut(true) {
+        state.push(Item::new(Swatch::Solid, VERMILLION, "a whole component lost API access"));
+    }
+    if no_api {
+        state.push(Item::new(Swatch::Solid, VERMILLION, "API unavailable"));
+    }
+    if no_quorum {
+        state.push(Item::new(Swatch::Hatched, VERMILLION, "etcd without quorum"));
+    }
+    let lost =
+        |loss: Loss| -> u64 { story.losses.iter().filter(|mark| mark.loss == loss).map(|mark| mark.count).sum() };
+    let mut losses: Vec<Item> = Loss::ALL
+        .into_iter()
+        .filter(|&loss| lost(loss) > 0)
+        .map(|loss| {
+            Item::new(Swatch::Solid, palette::loss_color(loss), format!("{} {}", loss.name(), count(lost(loss))))
+        })
+        .collect();
+    if !story.exposed.is_empty() {
+        losses.push(Item::new(Swatch::Bar, VERMILLION, "at risk of dropping requests"));
+    }
+    vec![("Phases", phases.collect()), ("State", state), ("Lost", losses)]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::report::charts::canvas::{Mark, TextLabel};
+    use crate::report::tests::fixtures;
+    use crate::sim::outcome::FiredFault;
+
+    fn sample_runs() -> Vec<(&'static str, Outcome, Trace)> {
+        let (mut outcome, trace) = fixtures::large_cluster();
+        let fault = |at_s| FiredFault {
+            is_recurring: false,
+            fault: "bad-image at web".to_owned(),
+            at_s,
+            times: 1,
+            during_upgrade: true,
+        };
+        outcome.faults_fired = [0.0, 0.0, 900.0, 16_000.0, 31_000.0, 32_000.0].map(fault).into();
+        vec![
+            ("book", fixtures::holds(), fixtures::small_trace()),
+            ("lossy", fixtures::refuted(), fixtures::lossy_trace()),
+            ("fleet", outcome, trace),
+            ("empty", fixtures::holds(), Trace::default()),
+        ]
+    }
+
+    #[test]
+    fn a_run_drawn_twice_gives_the_same_bytes() {
+        for (name, outcome, trace) in sample_runs() {
+            assert_eq!(svg(&outcome, &trace), svg(&outcome, &trace), "{name}");
+            assert!(png(&outcome, &trace).expect("it draws") == png(&outcome, &trace).expect("it draws"), "{name}");
+        }
+    }
+
+    #[test]
+    fn texts_neither_overlap_nor_leave_the_page() {
+        for (name, outcome, trace) in sample_runs() {
+            let canvas = draw_timeline(&outcome, &trace);
+            let words: Vec<&TextLabel> = canvas
+                .marks
+                .iter()
+                .filter_map(|mark| if let Mark::Text(words) = mark { Some(words) } else { None })
+                .collect();
+            for (index, one) in words.iter().enumerate() {
+                let (left, right) = one.edges();
+                assert!(left >= 0 && right <= IMAGE_SIZE.0 && one.y > 8 && one.y < IMAGE_SIZE.1 - 4, "{name}: {one:?}");
+                for other in &words[..index] {
+                    let (from, to) = other.edges();
+                    let apart = (one.y - other.y).abs() * 2 >= one.size.min(other.size);
+                    assert!(apart || left >= to || from >= right, "{name}: {one:?} over {other:?}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn nothing_is_drawn_outside_the_page() {
+        for (name, outcome, trace) in sample_runs() {
+            for mark in &draw_timeline(&outcome, &trace).marks {
+                let inside = |x: i32, y: i32| (0..=IMAGE_SIZE.0).contains(&x) && (0..=IMAGE_SIZE.1).contains(&y);
+                let good = match mark {
+                    Mark::Fill { x, y, w, h, .. } => inside(*x, *y) && inside(x + w, y + h),
+                    Mark::Line { from, to, .. } => inside(from.0, from.1) && inside(to.0, to.1),
+                    Mark::Path { points, .. } => points.iter().all(|&(x, y)| inside(x, y)),
+                    Mark::Text(words) => inside(words.x, words.y),
+                    Mark::Dot { at, .. } => inside(at.0, at.1),
+                };
+                assert!(good, "{name}: {mark:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn markup_in_names_is_escaped_in_the_svg() {
+        let (mut outcome, mut trace) = (fixtures::refuted(), fixtures::lossy_trace());
+        outcome.scenario.name = "<script>alert(1)</script>\u{1b}[31m".to_owned();
+        for label in trace.names.nodes.iter_mut().chain(trace.names.apps.iter_mut()) {
+            *label = format!("</svg><b>\u{202e}{label}");
+        }
+        let svg = svg(&outcome, &trace).expect("it draws");
+        assert!(!svg.contains("<script") && !svg.contains("<b>") && !svg.contains(['\u{1b}', '\u{202e}']), "{svg}");
+        assert_eq!(svg.matches("</svg>").count(), 1);
+    }
+
+    #[test]
+    fn ticks_are_round_and_few() {
+        for seconds in [3.0, 61.0, 1900.0, 32_000.0, 1e6, 1e9] {
+            assert!(seconds / tick_interval(seconds) <= 12.0, "{seconds}");
+        }
+        assert_eq!((tick_interval(1900.0), tick_interval(61.0)), (300.0, 10.0));
+    }
+
+    #[test]
+    #[ignore = "writes drawings to target/look, for people to look at"]
+    fn write_sample_timelines() {
+        let dir = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("target/look");
+        std::fs::create_dir_all(&dir).expect("the folder can be made");
+        for (name, outcome, trace) in sample_runs() {
+            std::fs::write(dir.join(format!("{name}.png")), png(&outcome, &trace).expect("it draws")).expect("written");
+            std::fs::write(dir.join(format!("{name}.svg")), svg(&outcome, &trace).expect("it draws")).expect("written");
+        }
+    }
+}

@@ -1,0 +1,324 @@
+//! The tables and notes of a comparison, which the text, Markdown and HTML reports lay out.
+
+use std::collections::BTreeMap;
+
+use super::winner::{signed_duration, usual_failure};
+use crate::prove::compare::{Comparison, FinalState, Pair, Row};
+use crate::prove::drawn::Ending;
+use crate::prove::risk::Chance;
+use crate::report::figures::{count, counted, length, short_length, timed};
+use crate::report::sections::risk_text;
+use crate::sim::outcome::NodeCount;
+
+/// The cell text for a metric that a variant does not have.
+const MISSING_CELL: &str = "-";
+/// The cell text for a metric that a managed control plane hides.
+const NOT_OBSERVABLE: &str = "n/o";
+
+/// The most flaws (avoidable harm from faults) that are listed for one variant.
+const FLAWS_LISTED: usize = 4;
+
+/// The warning for a comparison whose verdict is undecided.
+pub(crate) const UNDECIDED_WARNING: &str = "the unsimulated input or assumed values below could change the ranking";
+
+/// How a variant is marked in tables and charts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum VariantStatus {
+    Winner,
+    /// Meets the objectives and completes on every seed.
+    Safe,
+    /// Is not refuted, but does not always hold or complete, or a scheduled fault did not fire.
+    Inconclusive,
+    /// Violates an objective on some seed, or suffers avoidable harm under one fault.
+    Unsafe,
+}
+
+impl VariantStatus {
+    /// The status of the variant at this index of the ranking.
+    pub(crate) fn of(found: &Comparison, index: usize) -> VariantStatus {
+        let row = &found.rows[index];
+        if index == 0 && found.winner.is_some() {
+            VariantStatus::Winner
+        } else if row.refuted > 0 || row.has_flaws() {
+            VariantStatus::Unsafe
+        } else if !row.always_holds() || row.upgraded_seeds() < found.seeds || !row.faults_missed.is_empty() {
+            VariantStatus::Inconclusive
+        } else {
+            VariantStatus::Safe
+        }
+    }
+
+    /// A short label, such as `too slow`, for a variant that has this status.
+    pub(crate) fn describe(self, row: &Row) -> &'static str {
+        match self {
+            VariantStatus::Winner => "recommended",
+            VariantStatus::Safe => "safe",
+            VariantStatus::Unsafe if row.violations.keys().eq([crate::sim::outcome::DURATION]) => "too slow",
+            VariantStatus::Unsafe if row.refuted == 0 => "unsafe with one fault",
+            VariantStatus::Unsafe => "unsafe",
+            VariantStatus::Inconclusive if !row.faults_missed.is_empty() => "fault missed",
+            VariantStatus::Inconclusive if row.skips_upgrade => "no upgrade",
+            VariantStatus::Inconclusive => usual_failure(row).map_or("undecided", Ending::name),
+        }
+    }
+}
+
+/// A table column: one metric for every variant.
+pub(crate) struct Column {
+    /// The heading in a terminal.
+    pub(crate) short: &'static str,
+    /// The heading in Markdown and HTML.
+    pub(crate) long: &'static str,
+    /// A definition that follows the heading, if it needs one.
+    pub(crate) meaning: Option<&'static str>,
+    /// One cell for each row of the table.
+    pub(crate) cells: Vec<String>,
+}
+
+/// A table with one row for each variant and one column for each metric.
+pub(crate) struct Table {
+    pub(crate) title: &'static str,
+    /// A sentence that applies to the whole table; may be empty.
+    pub(crate) note: String,
+    /// The index in the ranking of the variant in the first row.
+    pub(crate) first: usize,
+    pub(crate) columns: Vec<Column>,
+}
+
+/// Builds a column, or returns `None` if no variant has the metric.
+fn column<T>(
+    items: &[T],
+    [short, long, meaning]: [&'static str; 3],
+    missing: &str,
+    cell: impl Fn(&T) -> Option<String>,
+) -> Option<Column> {
+    let cells: Vec<Option<String>> = items.iter().map(cell).collect();
+    cells.iter().any(Option::is_some).then(|| Column {
+        short,
+        long,
+        meaning: (!meaning.is_empty()).then_some(meaning),
+        cells: cells.into_iter().map(|cell| cell.unwrap_or_else(|| missing.to_owned())).collect(),
+    })
+}
+
+fn table<const N: usize>(title: &'static str, note: &str, columns: [Option<Column>; N]) -> Table {
+    Table { title, note: note.to_owned(), first: 0, columns: columns.into_iter().flatten().collect() }
+}
+
+/// The median duration, or how the upgrade ends if it never completes.
+pub(crate) fn duration(row: &Row) -> String {
+    match usual_failure(row).filter(|_| row.completed == 0) {
+        Some(ending) => ending.name().to_owned(),
+        None => short_length(row.seconds.median),
+    }
+}
+
+/// An amount that accrues over time, marked with `+` if some run never ended.
+pub(crate) fn format_accrued(row: &Row, amount: f64) -> String {
+    format!("{amount:.2}{}", if row.endings.keys().all(|ending| ending.is_final()) { "" } else { "+" })
+}
+
+/// The table of the metrics that the ranking is based on.
+pub(crate) fn results_table(found: &Comparison) -> Table {
+    let (rows, of_seeds) = (&found.rows, |some: u64| Some(format!("{some}/{}", found.seeds)));
+    let failed = ["failed", "Failed", "counts the seeds that violate an objective"];
+    let at_risk = ["at risk", "Time at risk", "is how long a request could have been lost"];
+    let p95 = ["p95", "p95", "is the 95th percentile of the duration"];
+    let faults = ["faults", "Faults fired", "counts the faults that fired during the upgrade, over all seeds"];
+    let has_faults = rows.iter().any(|row| row.faults_fired > 0 || !row.faults_missed.is_empty());
+    let columns = [
+        column(rows, failed, MISSING_CELL, |row| of_seeds(row.refuted)),
+        column(rows, ["complete", "Completed", ""], MISSING_CELL, |row| of_seeds(row.completed)),
+        column(rows, faults, MISSING_CELL, |row| has_faults.then(|| count(row.faults_fired))),
+        column(rows, ["lost", "Requests lost", ""], MISSING_CELL, |row| Some(count(row.lost.median as u64))),
+        column(rows, at_risk, MISSING_CELL, |row| Some(short_length(row.exposed_s.median))),
+        column(rows, ["duration", "Duration", ""], MISSING_CELL, |row| Some(duration(row))),
+        column(rows, p95, MISSING_CELL, |row| (row.completed > 0).then(|| short_length(row.seconds.high))),
+    ];
+    table(
+        "Request loss and duration",
+        "Requests and times are medians. Only a completed upgrade has a duration.",
+        columns,
+    )
+}
+
+/// The table of flaws and residual risks (avoidable and unavoidable harm from faults). It has no columns unless that
+/// harm was measured.
+pub(crate) fn risks(found: &Comparison) -> Table {
+    let rows = &found.rows;
+    let odds = |chance: Option<Chance>| chance.map_or_else(|| "none".to_owned(), |it| risk_text::odds(it.chance));
+    let flaws = ["flaws", "Flaws", "counts the ways in which one fault does avoidable harm"];
+    let of_flaw = ["flaw chance", "Chance of a flaw", "is the chance of such harm per upgrade"];
+    let residual = ["residual chance", "Chance of a residual risk", "is that of harm that no plan avoids"];
+    let columns = [
+        column(rows, flaws, MISSING_CELL, |row| Some(count(row.risk.as_ref()?.flaws.len() as u64))),
+        column(rows, of_flaw, MISSING_CELL, |row| Some(odds(row.risk.as_ref()?.flaw_total))),
+        column(rows, residual, MISSING_CELL, |row| Some(odds(row.risk.as_ref()?.residual_total))),
+    ];
+    let note = found.failure_rate.map(|rate| format!("Chances assume that {}.", risk_text::describe_rate(rate)));
+    table("With one fault", &note.unwrap_or_default(), columns)
+}
+
+/// Maintenance windows, extra capacity and its price.
+pub(crate) fn costs_table(found: &Comparison) -> Table {
+    let rows = &found.rows;
+    let windows = ["windows", "Windows", "is the number of maintenance windows needed at the 95th percentile"];
+    let peak = ["peak nodes", "Peak extra nodes", "is the most nodes above the normal cluster size in any run"];
+    let hours = ["node-hours", "Extra node-hours", "is the mean use above that size"];
+    let cost = ["cost", "Cost", "is the price of those node-hours"];
+    let columns = [
+        column(rows, windows, MISSING_CELL, |row| row.maintenance_windows.map(count)),
+        column(rows, peak, MISSING_CELL, |row| Some(count(row.peak_extra_nodes))),
+        column(rows, hours, MISSING_CELL, |row| Some(format_accrued(row, row.extra_node_hours))),
+        column(rows, cost, MISSING_CELL, |row| row.extra_cost.map(|cost| format_accrued(row, cost))),
+    ];
+    let never_ends = rows.iter().any(|row| row.endings.keys().any(|ending| !ending.is_final()));
+    let note = "\"+\" marks an upgrade that never ends, and is counted only until the simulation stops.";
+    table("Capacity and cost", if never_ends { note } else { "" }, columns)
+}
+
+/// How close each variant came to an outage.
+pub(crate) fn safety_margins_table(found: &Comparison) -> Table {
+    let rows = &found.rows;
+    let tolerance = [
+        "tolerance",
+        "etcd tolerance",
+        "is the lowest number of further etcd members that could have failed (negative if quorum was lost)",
+    ];
+    let gap = ["API gap", "API gap", "is the longest API server outage"];
+    let moves = ["moves/pod", "Moves per pod", "is the number of replacement pods created per pod"];
+    let ready = ["min ready", "Lowest Ready share", "is the lowest share of Ready pods in any workload"];
+    let no_return = [
+        "no return",
+        "Point of no return",
+        "is the time until a control-plane node runs the new version and cannot be rolled back",
+    ];
+    let columns = [
+        column(rows, tolerance, NOT_OBSERVABLE, |row| row.quorum_margin.map(|margin| format!("{margin:+}"))),
+        column(rows, gap, NOT_OBSERVABLE, |row| row.api_gap_s.map(short_length)),
+        column(rows, moves, MISSING_CELL, |row| Some(format!("{:.1}", row.moves_per_pod))),
+        column(rows, ready, MISSING_CELL, |row| {
+            row.min_ready.as_ref().map(|(_, share)| format!("{:.0}%", share * 100.0))
+        }),
+        column(rows, no_return, MISSING_CELL, |row| row.no_return_s.map(short_length)),
+    ];
+    let is_hidden = columns.iter().flatten().flat_map(|column| &column.cells).any(|cell| cell == NOT_OBSERVABLE);
+    let note = "\"n/o\" means not observable, because the control plane is managed.";
+    table("Safety margins", if is_hidden { note } else { "" }, columns)
+}
+
+/// The table that compares every other variant with the top-ranked variant on the same seeds.
+pub(crate) fn paired_table(found: &Comparison) -> Table {
+    let pairs = &found.pairs;
+    let range = |interval: Option<(f64, f64)>| {
+        interval.map(|(low, high)| format!("{}..{}", signed_duration(low), signed_duration(high)))
+    };
+    let worse = ["worse", "Worse", "counts the seeds that refute this variant but not the first"];
+    let better = ["better", "Better", "counts the reverse"];
+    let p = ["p", "p", "is the p-value of that difference (exact McNemar test, Holm-corrected over all pairs)"];
+    let columns = [
+        column(pairs, worse, MISSING_CELL, |pair: &Pair| Some(count(pair.only.1))),
+        column(pairs, better, MISSING_CELL, |pair| Some(count(pair.only.0))),
+        column(pairs, p, MISSING_CELL, |pair| Some(format!("{:.3}", pair.p))),
+        column(pairs, ["at risk", "Time at risk", ""], MISSING_CELL, |pair| range(pair.exposed_s)),
+        column(pairs, ["duration", "Duration", ""], MISSING_CELL, |pair| range(pair.seconds)),
+    ];
+    let note = format!(
+        "Times are median differences from the first variant, each with its own {} confidence interval.",
+        confidence(found)
+    );
+    Table { first: 1, ..table("On the same seeds", &note, columns) }
+}
+
+/// The confidence level as a percentage.
+pub(crate) fn confidence(found: &Comparison) -> String {
+    format!("{}%", (found.confidence * 1e6).round() / 1e4)
+}
+
+impl Table {
+    /// The table's note and the definitions of its columns. `heading` gives the name to use for each column.
+    pub(crate) fn legend(&self, heading: fn(&Column) -> &'static str) -> String {
+        let definitions = self.columns.iter().filter_map(|it| Some(format!("\"{}\" {}.", heading(it), it.meaning?)));
+        definitions.chain([self.note.clone()]).collect::<Vec<_>>().join(" ").trim_end().to_owned()
+    }
+
+    /// Appends the columns of another table that has the same rows.
+    pub(crate) fn with_columns_of(mut self, other: Table) -> Table {
+        self.columns.extend(other.columns);
+        Table { note: format!("{} {}", self.note, other.note), ..self }
+    }
+
+    /// The index in the ranking and the cells of each row.
+    pub(crate) fn rows(&self) -> impl Iterator<Item = (usize, Vec<&str>)> {
+        let rows = 0..self.columns.first().map_or(0, |column| column.cells.len());
+        rows.map(|row| (self.first + row, self.columns.iter().map(|column| column.cells[row].as_str()).collect()))
+    }
+}
+
+/// How the variants were simulated and ranked.
+pub(crate) fn method_text(found: &Comparison) -> String {
+    format!(
+        "Each variant was simulated with the same {} and model version {}. Variants are ranked by objectives met, \
+         then completed upgrades, then time at risk of dropping requests, {}then duration.",
+        counted(found.seeds, "seed"),
+        found.model_version,
+        found.failure_rate.map_or("", |_| "then the chances of a flaw and of a residual risk under one fault, ")
+    )
+}
+
+/// The overrides, shared infrastructure and warnings, each with a label.
+pub(crate) fn assumptions(found: &Comparison) -> Vec<(&'static str, String)> {
+    let mut warned: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for row in &found.rows {
+        row.warnings.iter().for_each(|warning| warned.entry(warning).or_default().push(&row.label));
+    }
+    let warning = |(warning, labels): (&str, Vec<&str>)| match labels.len() < found.rows.len() {
+        true => ("Warning", format!("{warning} (in {})", labels.join("; "))),
+        false => ("Warning", warning.to_owned()),
+    };
+    let settings = found.settings.iter().map(|setting| ("Set", setting.clone()));
+    let shared = found.shared_infrastructure.iter().map(|note| ("Shared", note.clone()));
+    let kinds = (!found.fault_kinds.is_empty()).then(|| ("Faults", found.fault_kinds.join(", ")));
+    settings.chain(kinds).chain(shared).chain(warned.into_iter().map(warning)).collect()
+}
+
+/// Lines that explain a variant's result. An indented line belongs to the line before it.
+pub(crate) fn details(row: &Row, seeds: u64) -> Vec<String> {
+    let mut lines: Vec<String> = row.mechanism.iter().map(|line| timed(line)).collect();
+    for (fault, missed) in &row.faults_missed {
+        lines.push(format!("fault missed on {missed} of {}: {fault}", counted(seeds, "seed")));
+    }
+    let flaws = row.risk.as_ref().map_or(&[][..], |risk| &risk.flaws);
+    for flaw in flaws.iter().take(FLAWS_LISTED) {
+        let exposure = risk_text::window_text(flaw).map(|exposure| format!(": window {exposure}"));
+        lines.push(format!("flaw: {}{}", flaw.title, exposure.unwrap_or_default()));
+    }
+    if let more @ 1.. = flaws.len().saturating_sub(FLAWS_LISTED) {
+        lines.push(format!("and {} in the JSON result", counted(more as u64, "more flaw")));
+    }
+    if let Some(state) = &row.final_state {
+        lines.push(final_state(state, row.mechanism.iter().any(|line| mentions_blocker(line, state))));
+        lines.extend(state.nodes.iter().map(|nodes| format!("  {}", node_count(nodes))));
+    }
+    lines
+}
+
+fn mentions_blocker(line: &str, state: &FinalState) -> bool {
+    state.blocker.as_ref().is_some_and(|blocker| line.contains(blocker.as_str()))
+}
+
+fn final_state(state: &FinalState, is_explained: bool) -> String {
+    let rollback = match state.rollback_s {
+        Some(seconds) => format!(" (the rollback took {})", length(seconds)),
+        None => ", not rolled back".to_owned(),
+    };
+    let blocker = state.blocker.as_ref().filter(|_| !is_explained).map(|blocker| format!(": {blocker}"));
+    let (ending, after) = (state.ending.name(), length(state.after_s));
+    format!("final state of seed {}: {ending} after {after}{rollback}{}", state.seed, blocker.unwrap_or_default())
+}
+
+fn node_count(nodes: &NodeCount) -> String {
+    let cordoned = if nodes.cordoned > 0 { format!(", {} cordoned", nodes.cordoned) } else { String::new() };
+    let group = nodes.pool.as_deref().unwrap_or("control plane");
+    format!("{group}: {} on {} ({} Ready{cordoned})", counted(nodes.nodes, "node"), nodes.version, nodes.ready)
+}

@@ -1,0 +1,95 @@
+//! The report formats of `compare --write`.
+
+use super::{compare_html, compare_markdown};
+use crate::prove::compare::Comparison;
+use crate::prove::drawn::{Drawn, to_seconds};
+use crate::report::charts::canvas::DrawError;
+use crate::report::formats::table::{Cell, table};
+
+/// A report format for comparisons.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct ComparisonFormat {
+    /// The format's name on the command line.
+    pub name: &'static str,
+    /// The file that the report is written to.
+    pub file: &'static str,
+    /// A one-line description.
+    pub about: &'static str,
+    /// Renders the file.
+    pub render: fn(&Comparison) -> Result<String, DrawError>,
+}
+
+/// All formats, in the order of the manual.
+pub static CATALOG: &[ComparisonFormat] = &[
+    ComparisonFormat {
+        name: "html",
+        file: "report.html",
+        about: "Report of a comparison with its charts, as one offline file",
+        render: compare_html::render,
+    },
+    ComparisonFormat {
+        name: "markdown",
+        file: "summary.md",
+        about: "Report of a comparison for a design document or a pull request",
+        render: |found| Ok(compare_markdown::render(found)),
+    },
+    ComparisonFormat {
+        name: "csv-seeds",
+        file: "seeds.csv",
+        about: "CSV of a comparison, with one line for each variant and seed",
+        render: |found| Ok(seeds_csv(found)),
+    },
+];
+
+/// Looks up a format by name.
+pub fn find(name: &str) -> Option<&'static ComparisonFormat> {
+    CATALOG.iter().find(|format| format.name == name)
+}
+
+fn seeds_csv(found: &Comparison) -> String {
+    let head = [
+        "variant",
+        "seed",
+        "verdict",
+        "violated",
+        "result",
+        "duration_s",
+        "lost",
+        "exposed_s",
+        "faults_fired",
+        "maintenance_windows",
+        "peak_extra_nodes",
+        "extra_node_hours",
+        "extra_cost",
+        "digest",
+    ];
+    let runs =
+        found.rows.iter().flat_map(|row| row.runs.iter().zip(1..).map(|(run, seed)| csv_row(&row.name, seed, run)));
+    // Writing to memory cannot fail.
+    table(head, runs).unwrap_or_default()
+}
+
+fn csv_row(variant: &str, seed: u64, run: &Drawn) -> [Cell; 14] {
+    let verdict = match (run.holds, run.refuted) {
+        (true, _) => "holds",
+        (false, true) => "refuted",
+        (false, false) => "undecided",
+    };
+    [
+        Cell::text(variant),
+        Cell::count(seed),
+        Cell::text(verdict),
+        Cell::text(&run.violated.join(" ")),
+        Cell::text(run.ending.name()),
+        Cell::seconds(run.duration.map(to_seconds)),
+        Cell::count(run.lost),
+        Cell::seconds(Some(to_seconds(run.exposed))),
+        Cell::count(run.fired.len() as u64),
+        run.windows.map_or_else(|| Cell::text(""), Cell::count),
+        Cell::count(run.peak_extra_nodes),
+        Cell::seconds(Some(run.extra_node_hours())),
+        Cell::seconds(run.extra_cost()),
+        Cell::text(&run.digest),
+    ]
+}

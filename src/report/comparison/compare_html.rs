@@ -1,0 +1,180 @@
+//! A comparison as one HTML file, without scripts or external resources.
+
+use super::compare_content::{self as content, Table, VariantStatus};
+use super::winner;
+use crate::prove::compare::Comparison;
+use crate::report::charts::canvas::DrawError;
+use crate::report::charts::compare_plot;
+use crate::report::charts::heat_map::HeatMap;
+use crate::report::figures::counted;
+use crate::report::replay::escape_html;
+use crate::report::sections::caveats;
+use crate::report::terminal::command;
+use crate::sim::outcome::Verdict;
+
+const STYLE: &str = include_str!("compare_html.css");
+
+pub(crate) fn render(found: &Comparison) -> Result<String, DrawError> {
+    let (name, variants) = (escape_html(&found.scenario.name), found.rows.len());
+    let chart = figure(&compare_plot::without_title(found).svg()?, "Cost against duration of each variant");
+    let mut body = vec![
+        recommendation(found),
+        section(
+            "ranking",
+            "Ranking",
+            &table(found, &content::results_table(found).with_columns_of(content::costs_table(found))),
+        ),
+    ];
+    let risks = content::risks(found);
+    body.extend((!risks.columns.is_empty()).then(|| section("risks", risks.title, &table(found, &risks))));
+    body.push(section("cost", "Cost against duration", &chart));
+    if let Some(heat_map) = HeatMap::without_title(found) {
+        let chart = figure(&heat_map.svg()?, "Duration of each combination of the two factors");
+        body.push(section("heat-map", "Duration by combination", &chart));
+    }
+    body.push(section("assumptions", "Assumptions", &assumptions(found)));
+    if !found.command.is_empty() {
+        let command = format!("<pre><code>{}</code></pre>", escape_html(&command::quoted_line(&found.command)));
+        body.push(section("reproduce", "Reproduce", &command));
+    }
+    body.push(section("variants", "Variants in detail", &details(found)));
+    for (id, figures) in [("margins", content::safety_margins_table(found)), ("paired", content::paired_table(found))] {
+        body.extend((!figures.columns.is_empty()).then(|| section(id, figures.title, &table(found, &figures))));
+    }
+    Ok(format!(
+        "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
+         <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
+         <meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; style-src 'unsafe-inline'\">\n\
+         <title>{name}: {headline}</title>\n<style>\n{STYLE}</style>\n</head>\n<body>\n\
+         <header><p class=\"eyebrow\">Upgrade comparison · {variants} variants · {seeds} each</p>\
+         <h1>{name}</h1><p class=\"about\">{about}</p></header>\n<main>\n{body}</main>\n\
+         <footer>Simulated by rollproof {program}, model version {model}. Digest {digest}.</footer>\n</body>\n</html>\n",
+        headline = escape_html(&winner::headline(found)),
+        seeds = counted(found.seeds, "seed"),
+        about = escape_html(&found.about),
+        body = body.concat(),
+        program = env!("CARGO_PKG_VERSION"),
+        model = escape_html(&found.model_version),
+        digest = escape_html(&found.digest),
+    ))
+}
+
+fn section(id: &str, title: &str, content: &str) -> String {
+    format!("<section id=\"{id}\">\n<h2>{title}</h2>\n{content}\n</section>\n")
+}
+
+fn figure(svg: &str, description: &str) -> String {
+    format!(
+        "<div class=\"scroll\" tabindex=\"0\"><figure role=\"img\" aria-label=\"{description}\">{svg}</figure></div>"
+    )
+}
+
+/// Escapes each text and wraps it in the `open` and `close` tags.
+fn wrap_each(texts: &[String], open: &str, close: &str) -> String {
+    texts.iter().map(|text| format!("{open}{}{close}", escape_html(text))).collect()
+}
+
+const fn css_class(status: VariantStatus) -> &'static str {
+    match status {
+        VariantStatus::Winner => "winner",
+        VariantStatus::Safe => "safe",
+        VariantStatus::Inconclusive => "inconclusive",
+        VariantStatus::Unsafe => "unsafe",
+    }
+}
+
+fn badge(found: &Comparison, index: usize) -> String {
+    let status = VariantStatus::of(found, index);
+    format!("<span class=\"badge {}\">{}</span>", css_class(status), status.describe(&found.rows[index]))
+}
+
+fn recommendation(found: &Comparison) -> String {
+    let mut cautions = winner::cautions(found);
+    if found.verdict() == Verdict::Undecided {
+        cautions.insert(0, format!("Undecided: {}.", content::UNDECIDED_WARNING));
+    }
+    let mut headline = winner::headline(found);
+    let mut figures = String::new();
+    if let Some(row) = found.rows.first().filter(|_| found.winner.is_some()) {
+        headline = format!("Use {}", row.label);
+        let table = content::results_table(found).with_columns_of(content::costs_table(found));
+        // The sentences already give the ranking criteria, so the tiles show only duration and cost.
+        let start = table.columns.iter().position(|column| column.short == "duration").unwrap_or_default();
+        let tile = |it: &content::Column| format!("<div><dt>{}</dt><dd>{}</dd></div>", it.long, it.cells[0]);
+        figures = format!("<dl class=\"figures\">{}</dl>", table.columns[start..].iter().map(tile).collect::<String>());
+    }
+    format!(
+        "<section id=\"recommendation\" class=\"{}\">\n<p class=\"eyebrow\">Recommendation</p><h2>{}</h2>\n\
+         {}{figures}{}\n</section>\n",
+        if found.winner.is_some() { "has-winner" } else { "no-winner" },
+        escape_html(&headline),
+        wrap_each(&winner::reasons(found), "<p>", "</p>"),
+        wrap_each(&cautions, "<p class=\"caution\">", "</p>"),
+    )
+}
+
+fn table(found: &Comparison, table: &Table) -> String {
+    let headings: String = table.columns.iter().map(|it| format!("<th scope=\"col\">{}</th>", it.long)).collect();
+    let line = |(index, cells): (usize, Vec<&str>)| {
+        format!(
+            "<tr class=\"{}\"><td class=\"rank\">{rank}</td><th scope=\"row\"><a href=\"#variant-{rank}\">{}</a></th>\
+             <td class=\"status\">{}</td>{}</tr>\n",
+            css_class(VariantStatus::of(found, index)),
+            escape_html(&found.rows[index].label),
+            badge(found, index),
+            cells.iter().map(|cell| format!("<td>{}</td>", escape_html(cell))).collect::<String>(),
+            rank = index + 1,
+        )
+    };
+    format!(
+        "<div class=\"scroll\" tabindex=\"0\"><table class=\"figures\">\n<thead><tr><th scope=\"col\">#</th>\
+         <th scope=\"col\" class=\"left\">Variant</th><th scope=\"col\" class=\"left\">Result</th>{headings}</tr></thead>\n\
+         <tbody>\n{}</tbody></table></div>\n<p class=\"note\">{}</p>",
+        table.rows().map(line).collect::<String>(),
+        escape_html(&table.legend(|column| column.long))
+    )
+}
+
+fn assumptions(found: &Comparison) -> String {
+    let before = found.existing_problems.iter().map(|problem| ("Before the upgrade", problem.clone()));
+    let notes = caveats::paragraphs(&found.caveats, found.verdict()).into_iter().chain(content::assumptions(found));
+    let notes = [("Method", content::method_text(found))].into_iter().chain(notes).chain(before);
+    let notes: String =
+        notes.map(|(label, note)| format!("<dt>{label}</dt><dd>{}</dd>\n", escape_html(&note))).collect();
+    let rows: String = (found.differences.iter())
+        .map(|it| {
+            format!(
+                "<tr><th scope=\"row\"><code>{}</code></th><td>{}</td></tr>\n",
+                escape_html(&it.key),
+                escape_html(&it.message)
+            )
+        })
+        .collect();
+    let differences = match rows.is_empty() {
+        true => "<p class=\"note\">No default differs between the variants, and none ignores a setting.</p>".to_owned(),
+        false => format!("<h3>Differences that you did not choose</h3>\n<table class=\"differences\">\n{rows}</table>"),
+    };
+    format!("<dl class=\"notes\">\n{notes}</dl>\n{differences}")
+}
+
+fn details(found: &Comparison) -> String {
+    let card = |(index, row): (usize, &crate::prove::compare::Row)| {
+        let item = |line: &String| {
+            format!(
+                "<li{}>{}</li>",
+                if line.starts_with(' ') { " class=\"nested\"" } else { "" },
+                escape_html(line.trim())
+            )
+        };
+        format!(
+            "<article id=\"variant-{rank}\"><h3><span>{rank}. {}</span> {}</h3>\n<p class=\"settings\">{}</p>\n\
+             <ul>{}</ul></article>\n",
+            escape_html(&row.label),
+            badge(found, index),
+            wrap_each(&row.settings, "<code>", "</code> "),
+            content::details(row, found.seeds).iter().map(item).collect::<String>(),
+            rank = index + 1,
+        )
+    };
+    format!("<div class=\"cards\">\n{}</div>", found.rows.iter().enumerate().map(card).collect::<String>())
+}

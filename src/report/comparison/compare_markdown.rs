@@ -1,0 +1,72 @@
+//! A comparison in GitHub's Markdown. The charts are links to the files beside it.
+
+use super::compare_content::{self as content, Table, VariantStatus};
+use super::winner;
+use crate::prove::compare::Comparison;
+use crate::report::charts::heat_map::HeatMap;
+use crate::report::formats::markdown::escape_md;
+use crate::report::sections::caveats;
+use crate::report::terminal::command;
+use crate::sim::outcome::Verdict;
+
+pub(crate) fn render(found: &Comparison) -> String {
+    let mut blocks = vec![format!("# {}: {}", escape_md(&found.scenario.name), escape_md(&winner::headline(found)))];
+    if found.verdict() == Verdict::Undecided {
+        blocks.push(format!("**Undecided:** {}.", content::UNDECIDED_WARNING));
+    }
+    blocks.extend(["## Recommendation".to_owned(), list(winner::reasons(found).iter().map(|it| escape_md(it)))]);
+    blocks.extend(winner::cautions(found).iter().map(|caution| format!("> **Caution:** {}", escape_md(caution))));
+    blocks.push(table(found, "Ranking", &content::results_table(found).with_columns_of(content::costs_table(found))));
+    let risks = content::risks(found);
+    blocks.extend((!risks.columns.is_empty()).then(|| table(found, risks.title, &risks)));
+    blocks.push("![Cost against duration, with the unsafe variants marked](compare.svg)".to_owned());
+    blocks.extend(HeatMap::applies_to(found).then(|| "![Heat map of the two factors](heat-map.svg)".to_owned()));
+    blocks.extend(["## Assumptions".to_owned(), escape_md(&content::method_text(found))]);
+    let before = found.existing_problems.iter().map(|problem| ("Before the upgrade", problem.clone()));
+    let notes = caveats::paragraphs(&found.caveats, found.verdict()).into_iter().chain(content::assumptions(found));
+    blocks.push(list(notes.chain(before).map(|(label, note)| format!("**{label}:** {}", escape_md(&note)))));
+    if !found.differences.is_empty() {
+        let rows =
+            found.differences.iter().map(|it| format!("| {} | {} |\n", escape_md(&it.key), escape_md(&it.message)));
+        blocks.push("These settings differ although you did not vary them:".to_owned());
+        blocks.push(format!("| Setting | Values |\n|---|---|\n{}", rows.collect::<String>()));
+    }
+    if !found.command.is_empty() {
+        blocks.push(format!("## Reproduce\n\n    {}", command::quoted_line(&found.command)));
+    }
+    for figures in
+        [content::safety_margins_table(found), content::paired_table(found)].iter().filter(|it| !it.columns.is_empty())
+    {
+        blocks.push(table(found, figures.title, figures));
+    }
+    blocks.push("## Variants".to_owned());
+    for (index, row) in found.rows.iter().enumerate() {
+        blocks.push(format!("### {}. {}", index + 1, escape_md(&row.name)));
+        let settings = (!row.settings.is_empty()).then(|| format!("settings: {}", row.settings.join(", ")));
+        let lines = settings.into_iter().chain(content::details(row, found.seeds));
+        let item =
+            |line: String| format!("{}- {}\n", if line.starts_with(' ') { "  " } else { "" }, escape_md(line.trim()));
+        blocks.push(lines.map(item).collect());
+    }
+    let blocks: Vec<&str> = blocks.iter().map(|block| block.trim_end()).filter(|block| !block.is_empty()).collect();
+    blocks.join("\n\n") + "\n"
+}
+
+fn list(items: impl Iterator<Item = String>) -> String {
+    items.map(|item| format!("- {item}\n")).collect()
+}
+
+fn table(found: &Comparison, title: &str, table: &Table) -> String {
+    let headings: String = table.columns.iter().map(|column| format!(" {} |", column.long)).collect();
+    let line = |(index, cells): (usize, Vec<&str>)| {
+        let row = &found.rows[index];
+        let status = VariantStatus::of(found, index).describe(row);
+        format!("| {} | {} | {status} | {} |\n", index + 1, escape_md(&row.label), cells.join(" | "))
+    };
+    format!(
+        "## {title}\n\n| # | Variant | Result |{headings}\n|--:|---|---|{}\n{}\n{}",
+        "--:|".repeat(table.columns.len()),
+        table.rows().map(line).collect::<String>(),
+        escape_md(&table.legend(|column| column.long))
+    )
+}

@@ -1,0 +1,257 @@
+//! The recommendation of a comparison: the winner and why it wins, or why there is none.
+
+use crate::prove::compare::{Comparison, DifferenceKind, Row};
+use crate::prove::drawn::Ending;
+use crate::prove::ranking::{Difference, Figure, NoWinner, Tie};
+use crate::prove::risk::Chance;
+use crate::report::figures::{count, counted, listed, short_length};
+use crate::report::sections::risk_text;
+
+/// The most variants that one sentence or list names; the others are counted.
+const NAMED_MAX: usize = 4;
+/// Smaller differences in node-hours round to zero in reports.
+const NODE_HOURS_MIN: f64 = 0.005;
+
+/// The result in one phrase.
+pub(crate) fn headline(found: &Comparison) -> String {
+    let (all, first) = (found.rows.len(), found.rows.first().map_or("", |row| row.name.as_str()));
+    let reason = match found.no_winner {
+        None => return format!("{first} is the best of {all} variants"),
+        Some(NoWinner::FaultMissed) => "a fault did not fire in the top-ranked variant".to_owned(),
+        Some(NoWinner::NotCompleted) if found.rows.iter().all(|row| row.upgraded_seeds() == 0) => {
+            "no variant completes the upgrade".to_owned()
+        }
+        Some(NoWinner::NotCompleted) => "the top-ranked variant does not complete the upgrade".to_owned(),
+        Some(NoWinner::ObjectivesNotMet) => "no variant meets the objectives on every seed".to_owned(),
+        Some(NoWinner::RiskNotMeasured) => "the risk of a variant could not be measured".to_owned(),
+        Some(NoWinner::Tie) => format!("{} are statistically tied", found.ties.len() + 1),
+    };
+    format!("no winner among {all} variants: {reason}")
+}
+
+/// The sentences that support the headline.
+pub(crate) fn reasons(found: &Comparison) -> Vec<String> {
+    let Some(first) = found.rows.first() else { return Vec::new() };
+    let subject = if found.winner.is_some() { "It".to_owned() } else { format!("{} ranks first. It", first.label) };
+    let mut sentences = vec![format!("{subject} {}.", summary(first, found.seeds))];
+    sentences.extend(first.risk.as_ref().map(|risk| match risk.flaw_total {
+        Some(chance) => format!("With one fault it still has {}.", flaws(risk.flaws.len(), chance)),
+        None => match found.fault_kinds[..] {
+            [kind] => format!("With one {kind} fault it has no flaw."),
+            ref kinds => format!("With one fault of the {} tested kinds it has no flaw.", kinds.len()),
+        },
+    }));
+    if let (Some(second), Some(lead)) = (found.rows.get(1), &found.lead)
+        && found.ties.first().is_none_or(|tie| tie.name != second.name)
+    {
+        sentences
+            .extend(disadvantage(second, lead, found.seeds).map(|it| format!("Next is {}: it {it}.", second.label)));
+    }
+    sentences.extend(found.ties.iter().take(NAMED_MAX - 1).map(|it| describe_tie(found, it)));
+    if let more @ 1.. = found.ties.len().saturating_sub(NAMED_MAX - 1) {
+        sentences.push(format!("Also tied with it: {}.", counted(more as u64, "more variant")));
+    }
+    let mut leads =
+        found.ties.iter().filter_map(|tie| tie.ranked_by).filter(|_| found.no_winner == Some(NoWinner::Tie));
+    if let Some(lead) = leads.next() {
+        let remedy = if lead.chance_interval.is_some() { "A lower --bound" } else { "More seeds" };
+        sentences.push(format!("{remedy} may separate them."));
+    }
+    sentences.extend(cheaper_variant_note(found, first));
+    sentences.extend(more_tolerant_variant_note(found, first).filter(|_| found.failure_rate.is_none()));
+    sentences
+}
+
+/// What could make the ranking misleading.
+pub(crate) fn cautions(found: &Comparison) -> Vec<String> {
+    let names = |keep: fn(&Row) -> bool| {
+        let labels: Vec<&str> = found.rows.iter().filter(|row| keep(row)).map(|row| row.label.as_str()).collect();
+        match labels.len() {
+            0 => None,
+            1..=NAMED_MAX if labels.iter().all(|label| !label.contains(',')) => Some(listed(&labels)),
+            1..=NAMED_MAX => Some(labels.join("; ")),
+            many => Some(format!("{many} variants")),
+        }
+    };
+    let missed = names(|row| !row.faults_missed.is_empty()).map(|names| {
+        format!(
+            "A fault did not fire during the upgrade in {names}. Such a variant cannot win. To reach every variant, \
+             schedule the fault at a share of the upgrade, such as at = \"50%\"."
+        )
+    });
+    let skipped = names(|row| row.skips_upgrade).map(|names| {
+        format!("The Kubernetes version stays unchanged with {names}, which ranks as an incomplete upgrade.")
+    });
+    let of_kind = |kind| found.differences.iter().filter(|difference| difference.kind == kind).count() as u64;
+    let defaults = (of_kind(DifferenceKind::Default) > 0).then(|| {
+        let differing = counted(of_kind(DifferenceKind::Default), "default");
+        format!("The variants cannot share all of their infrastructure: they differ in {differing}, listed below.")
+    });
+    let ignored = (of_kind(DifferenceKind::Ignored) > 0).then(|| {
+        format!("Some variants ignore {}, listed below.", counted(of_kind(DifferenceKind::Ignored), "setting"))
+    });
+    let unmeasured = names(|row| row.always_holds() && row.risk.is_none()).filter(|_| found.failure_rate.is_some());
+    let unmeasured = unmeasured.map(|names| {
+        format!(
+            "The risk under one fault could not be measured for {names}. `rollproof prove` on that variant says why."
+        )
+    });
+    let partial =
+        found.fault_invariants.as_ref().map(|laws| format!("The runs with faults check only {}.", listed(laws)));
+    [missed, skipped, unmeasured, partial, defaults, ignored].into_iter().flatten().collect()
+}
+
+fn seeds_phrase(some: u64, all: u64) -> String {
+    match (some == all, all) {
+        (true, 1) => "on the only seed".to_owned(),
+        (true, _) => format!("on all {} seeds", count(all)),
+        (false, _) => format!("on {} of {}", count(some), counted(all, "seed")),
+    }
+}
+
+/// Describes a variant's results as a phrase that follows its name, such as `meets the objectives ...`.
+fn summary(row: &Row, seeds: u64) -> String {
+    let objectives = match row.refuted {
+        0 => format!("meets the objectives {}", seeds_phrase(row.holds, seeds)),
+        refuted => format!("violates {} {}", violated_objectives(row), seeds_phrase(refuted, seeds)),
+    };
+    if row.completed == 0 {
+        return format!("{objectives}, and its upgrade ends as \"{}\"", usual_failure(row).map_or("", Ending::name));
+    }
+    let partly = if row.completed < seeds { format!(" {}", seeds_phrase(row.completed, seeds)) } else { String::new() };
+    let windows = row.maintenance_windows.map(|windows| format!(", {}", counted(windows, "maintenance window")));
+    let nodes = match row.peak_extra_nodes {
+        0 => "no extra nodes".to_owned(),
+        peak => format!("at most {}", counted(peak, "extra node")),
+    };
+    format!(
+        "{objectives} and completes{partly} in {} (p95: {}{}) with {nodes}",
+        short_length(row.seconds.median),
+        short_length(row.seconds.high),
+        windows.unwrap_or_default()
+    )
+}
+
+fn violated_objectives(row: &Row) -> String {
+    listed(&row.violations.keys().collect::<Vec<_>>())
+}
+
+/// The most frequent ending other than completion.
+pub(crate) fn usual_failure(row: &Row) -> Option<Ending> {
+    let failures = row.endings.iter().filter(|(ending, _)| **ending != Ending::Completed);
+    failures.max_by_key(|(_, seeds)| **seeds).map(|(ending, _)| *ending)
+}
+
+/// Says why a variant ranks behind the top-ranked variant, as a phrase that follows its name.
+fn disadvantage(row: &Row, lead: &Difference, seeds: u64) -> Option<String> {
+    match lead.figure {
+        Figure::Refuted if row.refuted > 0 => {
+            Some(format!("violates {} {}", violated_objectives(row), seeds_phrase(row.refuted, seeds)))
+        }
+        Figure::Refuted => Some(format!("reaches no verdict {}", seeds_phrase(seeds - row.holds, seeds))),
+        Figure::Completed => {
+            Some(format!("does not complete the upgrade {}", seeds_phrase(seeds - row.upgraded_seeds(), seeds)))
+        }
+        Figure::Exposure | Figure::Length | Figure::ExtraNodeHours => describe_significant(lead),
+        Figure::FlawChance => {
+            let risk = row.risk.as_ref()?;
+            Some(format!("has {}", flaws(risk.flaws.len(), risk.flaw_total?)))
+        }
+        Figure::ResidualChance => {
+            let chance = risk_text::chance(row.risk.as_ref()?.residual_total?);
+            Some(format!("has a higher chance of a residual risk, {chance} per upgrade"))
+        }
+    }
+}
+
+fn flaws(number: usize, chance: Chance) -> String {
+    format!("{}, with a chance per upgrade of {}", counted(number as u64, "flaw"), risk_text::chance(chance))
+}
+
+/// The safe variant with the fewest node-hours, if the winner needs noticeably more.
+fn cheaper_variant_note(found: &Comparison, first: &Row) -> Option<String> {
+    /// A variant is mentioned if it needs less than this fraction of the winner's node-hours. The threshold is an
+    /// estimate.
+    const CHEAPER_RATIO: f64 = 0.9;
+    let is_safe = |row: &&Row| {
+        row.always_holds() && row.upgraded_seeds() == found.seeds && row.faults_missed.is_empty() && !row.has_flaws()
+    };
+    let cheapest =
+        found.rows.iter().filter(is_safe).min_by(|a, b| a.extra_node_hours.total_cmp(&b.extra_node_hours))?;
+    let is_cheaper = cheapest.extra_node_hours + NODE_HOURS_MIN < first.extra_node_hours * CHEAPER_RATIO;
+    (found.winner.is_some() && is_cheaper).then(|| {
+        format!(
+            "If cost matters more than time, {} needs {:.2} extra node-hours instead of {:.2}, and takes {}.",
+            cheapest.label,
+            cheapest.extra_node_hours,
+            first.extra_node_hours,
+            short_length(cheapest.seconds.median)
+        )
+    })
+}
+
+/// The best safe variant whose etcd tolerates more failures than that of the top-ranked variant.
+fn more_tolerant_variant_note(found: &Comparison, first: &Row) -> Option<String> {
+    let own = first.quorum_margin?;
+    let is_safe = |row: &&Row| row.always_holds() && row.upgraded_seeds() == found.seeds;
+    let row = found.rows.iter().filter(is_safe).find(|row| row.quorum_margin > Some(own))?;
+    Some(format!(
+        "{} keeps a higher etcd failure tolerance ({} instead of {own}). The ranking does not credit that, because it \
+         covers only the scenario's own faults; --faults 1 does.",
+        row.label, row.quorum_margin?
+    ))
+}
+
+/// Why a variant is tied with the top-ranked variant, and what differs nevertheless.
+fn describe_tie(found: &Comparison, tie: &Tie) -> String {
+    let label = found.rows.iter().rfind(|row| row.name == tie.name).map_or(&tie.name, |row| &row.label);
+    let reason =
+        tie.ranked_by.as_ref().map_or_else(|| "all ranking criteria are equal".to_owned(), describe_insignificant);
+    let differs: Vec<String> = tie.differs.iter().filter_map(describe_significant).collect();
+    let differs = if differs.is_empty() { String::new() } else { format!(" It {}.", listed(&differs)) };
+    format!("{label} is tied with it: {reason}.{differs}")
+}
+
+fn describe_insignificant(difference: &Difference) -> String {
+    let too_few = |fewer: &str| format!("it {fewer} on fewer seeds, but the difference is not significant");
+    let figure = match difference.figure {
+        Figure::Refuted => return too_few("meets the objectives"),
+        Figure::Completed => return too_few("completes"),
+        Figure::FlawChance => return "their chances of a flaw do not differ significantly".to_owned(),
+        Figure::ResidualChance => return "their chances of a residual risk do not differ significantly".to_owned(),
+        Figure::Exposure => "time at risk",
+        Figure::Length => "duration",
+        Figure::ExtraNodeHours => "extra node-hours",
+    };
+    match difference.interval {
+        None => format!("there are too few seeds to compare their {figure}"),
+        Some((low, high)) => {
+            format!(
+                "the difference in {figure} ({} to {}) is not significant",
+                signed_duration(low),
+                signed_duration(high)
+            )
+        }
+    }
+}
+
+/// Describes a significant difference as a phrase about the second variant, such as `is slower by 2m10s`.
+fn describe_significant(difference: &Difference) -> Option<String> {
+    let (low, high) = difference.interval?;
+    let (least, most) = (low.abs().min(high.abs()), low.abs().max(high.abs()));
+    let word = |more, less| if low > 0.0 { more } else { less };
+    let range = |[least, most]: [String; 2]| if least == most { most } else { format!("{least} to {most}") };
+    let (times, hours) = (range([least, most].map(short_length)), range([least, most].map(|it| format!("{it:.2}"))));
+    Some(match difference.figure {
+        Figure::Refuted | Figure::Completed | Figure::FlawChance | Figure::ResidualChance => return None,
+        Figure::ExtraNodeHours if most < NODE_HOURS_MIN => return None,
+        Figure::Exposure => format!("spends {times} {} at risk of dropping requests", word("more", "less")),
+        Figure::Length => format!("is {} by {times}", word("slower", "faster")),
+        Figure::ExtraNodeHours => format!("uses {hours} {} extra node-hours", word("more", "fewer")),
+    })
+}
+
+/// A difference of durations, with its sign.
+pub(crate) fn signed_duration(seconds: f64) -> String {
+    format!("{}{}", if seconds < 0.0 { '-' } else { '+' }, short_length(seconds.abs()))
+}

@@ -1,0 +1,140 @@
+//! Time series of the API server's long-lived clients, such as kubelets: how many of each kind exist and are connected.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::series::Steps;
+use crate::base::{Id, Time};
+use crate::observe::trace::Trace;
+use crate::world::ids::NodeId;
+use crate::world::messages::fact::Fact;
+use crate::world::tables::watch::ClientKind;
+
+/// How many API clients of one kind exist, and how many of them an API server is serving.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct ClientCounts {
+    /// The total number of clients.
+    pub(crate) all: u32,
+    /// The number that an API server is serving.
+    pub(crate) served: u32,
+}
+
+/// The API clients of one kind over time.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct ClientSeries {
+    /// The name of the kind, such as `kubelets`.
+    pub(crate) name: &'static str,
+    /// The client counts after each change.
+    pub(crate) steps: Steps<ClientCounts>,
+}
+
+/// Display names of the kinds of API client, indexed by the constants below.
+const KIND_NAMES: [&str; 4] = ["kubelets", "kube-proxies", "controllers", "ingress"];
+const KUBELETS: usize = 0;
+const PROXIES: usize = 1;
+const CONTROLLERS: usize = 2;
+const INGRESS: usize = 3;
+
+/// Identifies an API client by the index of its kind and a number that is unique within the kind.
+type ClientKey = (usize, u64);
+
+fn client_key(client: ClientKind) -> Option<ClientKey> {
+    Some(match client {
+        ClientKind::Kubelet(node) => (KUBELETS, node.index() as u64),
+        ClientKind::Proxy(node) => (PROXIES, node.index() as u64),
+        ClientKind::Elected(component, master) => (CONTROLLERS, master.index() as u64 * 2 + component as u64),
+        ClientKind::Router(pod, _) => (INGRESS, pod.index() as u64),
+        ClientKind::Operator(_) => return None,
+    })
+}
+
+fn host_node(client: ClientKind) -> Option<NodeId> {
+    match client {
+        ClientKind::Kubelet(node) | ClientKind::Proxy(node) | ClientKind::Router(_, node) => Some(node),
+        ClientKind::Elected(..) | ClientKind::Operator(_) => None,
+    }
+}
+
+/// The API clients that stop existing with this trace event.
+fn stopped_clients(fact: &Fact, trace: &Trace) -> Vec<ClientKey> {
+    match *fact {
+        Fact::MachineOff { node } => {
+            let master = trace.names.master_of.get(node).copied().flatten().map(|master| master.index() as u64 * 2);
+            let elected = master.into_iter().flat_map(|first| [(CONTROLLERS, first), (CONTROLLERS, first + 1)]);
+            elected.chain([(KUBELETS, node.index() as u64), (PROXIES, node.index() as u64)]).collect()
+        }
+        Fact::PodGone { pod } => vec![(INGRESS, pod.index() as u64)],
+        _ => Vec::new(),
+    }
+}
+
+/// One time series for each kind of API client in the trace. Clients on a powered-off node are not counted.
+pub(crate) fn over_time(trace: &Trace) -> Vec<ClientSeries> {
+    let mut known: BTreeMap<ClientKey, bool> = BTreeMap::new();
+    let mut off: BTreeSet<NodeId> = BTreeSet::new();
+    let mut now = [ClientCounts::default(); KIND_NAMES.len()];
+    let mut steps: [Steps<ClientCounts>; KIND_NAMES.len()] = Default::default();
+    for record in &trace.records {
+        match record.fact {
+            Fact::MachineOff { node } => _ = off.insert(node),
+            Fact::MachineUp { node } => _ = off.remove(&node),
+            // Ignore connections left open by a powered-off node: no client is waiting on them.
+            Fact::ClientServed { client, .. } if host_node(client).is_some_and(|node| off.contains(&node)) => continue,
+            _ => {}
+        }
+        let changed: Vec<(ClientKey, Option<bool>)> = match record.fact {
+            Fact::ClientServed { client, served } => {
+                client_key(client).map(|key| (key, Some(served))).into_iter().collect()
+            }
+            ref fact => stopped_clients(fact, trace).into_iter().map(|key| (key, None)).collect(),
+        };
+        for (key, served) in changed {
+            let before = match served {
+                Some(served) => known.insert(key, served),
+                None => known.remove(&key),
+            };
+            if before != served {
+                let count = &mut now[key.0];
+                count.all = count.all + u32::from(served.is_some()) - u32::from(before.is_some());
+                count.served = count.served + u32::from(served == Some(true)) - u32::from(before == Some(true));
+                push_counts(&mut steps[key.0], record.at, *count);
+            }
+        }
+    }
+    let named = KIND_NAMES.into_iter().zip(steps).filter(|(_, steps)| !steps.is_empty());
+    named.map(|(name, steps)| ClientSeries { name, steps }).collect()
+}
+
+/// Appends a point to the series, or replaces the last point if it has the same time.
+fn push_counts(steps: &mut Steps<ClientCounts>, at: Time, served: ClientCounts) {
+    let at = at.secs_f64();
+    match steps.last_mut() {
+        Some(last) if last.0 >= at => last.1 = served,
+        Some(_) | None => steps.push((at, served)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::Span;
+    use crate::observe::trace::Record;
+
+    #[test]
+    fn powered_off_kubelets_are_not_counted_and_disconnected_ones_are_not_served() {
+        let served = |node, served| Fact::ClientServed { client: ClientKind::Kubelet(NodeId(node)), served };
+        let facts = [
+            (0, served(0, true)),
+            (0, served(1, true)),
+            (5, served(1, false)),
+            (9, served(1, true)),
+            (12, Fact::MachineOff { node: NodeId(1) }),
+            (12, served(1, false)),
+        ];
+        let record = |(secs, fact)| Record { at: Time::ZERO + Span::secs(secs), event: 0, fact };
+        let trace = Trace { records: facts.into_iter().map(record).collect(), ..Trace::default() };
+        let counts = |(all, served)| ClientCounts { all, served };
+        let expected = [(0.0, (2, 2)), (5.0, (2, 1)), (9.0, (2, 2)), (12.0, (1, 1))];
+        let expected = expected.map(|(at, count)| (at, counts(count))).to_vec();
+        assert_eq!(over_time(&trace), [ClientSeries { name: "kubelets", steps: expected }]);
+    }
+}

@@ -1,0 +1,237 @@
+//! Groups the nodes of a run into timeline lanes. A replacement node shares the lane of the node that it replaces.
+
+use std::collections::BTreeMap;
+
+use crate::base::{ColdSort, Id, Version};
+use crate::observe::trace::Trace;
+use crate::report::charts::palette::PHASES;
+use crate::sim::Outcome;
+use crate::world::ids::NodeId;
+use crate::world::messages::fact::{Fact, StepPhase};
+use crate::world::store::NodeReady;
+
+/// A time interval as (start, end) in seconds.
+pub(crate) type Interval = (f64, f64);
+
+/// One timeline row: a node such as `workers-2` and its replacements, or the upgrade steps that concern no single node.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Lane {
+    /// The name shown beside the lane.
+    pub(crate) label: String,
+    /// The group that the lane belongs to.
+    pub(crate) kind: LaneKind,
+    /// The intervals in which the lane's successive instances existed, each with its Kubernetes version.
+    pub(crate) lives: Vec<(Interval, Version)>,
+    /// The upgrade phases, without overlaps.
+    pub(crate) phases: Vec<(Interval, StepPhase)>,
+    /// The parts of `lives` in which the node was Ready.
+    pub(crate) ready: Vec<(Interval, Version)>,
+    /// The remaining parts of `lives`: the instance was running, but its node had not registered or was not Ready.
+    pub(crate) unready: Vec<Interval>,
+}
+
+/// The group that a lane belongs to.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum LaneKind {
+    /// Upgrade steps that concern a whole node pool, the control plane or the cluster.
+    Plan,
+    /// The control-plane nodes.
+    Master,
+    /// A worker node pool, by name.
+    Pool(String),
+}
+
+/// Builds the lanes: group-wide upgrade steps first, then control-plane nodes, then node pools, each in node order.
+pub(crate) fn lanes(outcome: &Outcome, trace: &Trace) -> Vec<Lane> {
+    let mut lanes: Vec<Lane> = Vec::new();
+    let mut places: BTreeMap<String, usize> = BTreeMap::new();
+    let mut lane_of: Vec<usize> = Vec::with_capacity(trace.names.nodes.len());
+    for (node, label) in trace.names.nodes.entries() {
+        let base = base_node_name(label);
+        let kind = match trace.names.master_of.get(node) {
+            Some(Some(_)) => LaneKind::Master,
+            Some(None) | None => LaneKind::Pool(pool_name(base).to_owned()),
+        };
+        let index = *places.entry(base.to_owned()).or_insert_with(|| {
+            lanes.push(Lane::empty(base, kind));
+            lanes.len() - 1
+        });
+        lane_of.push(index);
+    }
+    for ((node, life), unready) in node_lifetimes(trace).into_iter().zip(not_ready_intervals(trace)) {
+        life.into_iter()
+            .for_each(|(stretch, version)| lanes[lane_of[node.index()]].add_lifetime(stretch, version, &unready));
+    }
+    for step in &outcome.upgrade.steps {
+        let Some(&phase) = PHASES.iter().find(|phase| phase.name() == step.phase) else { continue };
+        let base =
+            if places.contains_key(step.unit.as_str()) { step.unit.as_str() } else { base_node_name(&step.unit) };
+        let index = *places.entry(base.to_owned()).or_insert_with(|| {
+            lanes.push(Lane::empty(base, LaneKind::Plan));
+            lanes.len() - 1
+        });
+        let end = step.end_s.unwrap_or(outcome.sim_seconds);
+        lanes[index].phases.push(((step.start_s, end.max(step.start_s)), phase));
+    }
+    for lane in &mut lanes {
+        lane.phases = super::overlap::visible_phases(&lane.phases);
+    }
+    lanes.retain(|lane| lane.kind != LaneKind::Plan || lane.phases.iter().any(|((from, to), _)| to > from));
+    lanes.cold_sort_by(|a, b| a.kind.cmp(&b.kind));
+    lanes
+}
+
+impl Lane {
+    const fn new(label: String, kind: LaneKind) -> Lane {
+        Lane { label, kind, lives: Vec::new(), phases: Vec::new(), ready: Vec::new(), unready: Vec::new() }
+    }
+
+    fn empty(label: &str, kind: LaneKind) -> Lane {
+        Lane::new(label.to_owned(), kind)
+    }
+
+    /// Adds the time in which a node ran one version. `unready` lists, in order, when that node was not Ready.
+    fn add_lifetime(&mut self, (from, to): Interval, version: Version, unready: &[Interval]) {
+        self.lives.push(((from, to), version));
+        let mut ready_from = from;
+        for (start, end) in unready.iter().map(|(start, end)| (start.max(from), end.min(to))) {
+            if start < end {
+                self.ready.push(((ready_from, start), version));
+                self.unready.push((start, end));
+                ready_from = end;
+            }
+        }
+        self.ready.push(((ready_from, to), version));
+    }
+}
+
+/// Strips the replacement number from a node name: `workers-2.1` becomes `workers-2`.
+fn base_node_name(label: &str) -> &str {
+    match label.rsplit_once('.') {
+        Some((base, ordinal)) if !base.is_empty() && is_number(ordinal) => base,
+        Some(_) | None => label,
+    }
+}
+
+/// Strips the node number to get the node pool's name: `workers-2` becomes `workers`.
+fn pool_name(place: &str) -> &str {
+    match place.rsplit_once('-') {
+        Some((base, ordinal)) if !base.is_empty() && is_number(ordinal) => base,
+        Some(_) | None => place,
+    }
+}
+
+fn is_number(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit())
+}
+
+/// Each node's lifetime, split at every version change.
+fn node_lifetimes(trace: &Trace) -> Vec<(NodeId, Vec<(Interval, Version)>)> {
+    struct Lifetime {
+        from: f64,
+        to: Option<f64>,
+        changes: Vec<(f64, Version)>,
+    }
+    let born = |_| Lifetime { from: 0.0, to: None, changes: Vec::new() };
+    let mut all: Vec<Lifetime> = trace.names.nodes.ids().map(born).collect();
+    for record in &trace.records {
+        let at = record.at.secs_f64();
+        if let Fact::MachineLaunched { node } = record.fact {
+            all[node.index()].from = at;
+        } else if let Fact::MachineOff { node } | Fact::NodeDeleted { node } = record.fact {
+            all[node.index()].to.get_or_insert(at);
+        } else if let Fact::MachineUp { node } = record.fact {
+            // The node was only rebooting.
+            all[node.index()].to = None;
+        } else if let Fact::NodeRegistered { node, version } = record.fact {
+            all[node.index()].changes.push((at, version));
+        }
+    }
+    let end = trace.end.secs_f64();
+    let cut = |(index, life): (usize, Lifetime)| {
+        let node = NodeId::from_index(index);
+        let to = life.to.unwrap_or(end);
+        let mut stretches = Vec::new();
+        let (mut from, mut version) = (life.from, trace.versions.get(node).copied().unwrap_or_default());
+        for (at, next) in life.changes {
+            if next != version && at > from && at < to {
+                stretches.push(((from, at), version));
+                from = at;
+            }
+            version = next;
+        }
+        stretches.push(((from, to.max(from)), version));
+        (node, stretches)
+    };
+    all.into_iter().enumerate().map(cut).collect()
+}
+
+/// For each node, when it was not Ready. That includes the time from its launch until it first became Ready.
+fn not_ready_intervals(trace: &Trace) -> Vec<Vec<Interval>> {
+    let mut since: BTreeMap<NodeId, f64> = BTreeMap::new();
+    let mut stretches = vec![Vec::new(); trace.names.nodes.len()];
+    for record in &trace.records {
+        let at = record.at.secs_f64();
+        if let Fact::MachineLaunched { node }
+        | Fact::NodeReadyIs { node, ready: NodeReady::False | NodeReady::Unknown } = record.fact
+        {
+            since.entry(node).or_insert(at);
+        } else if let Fact::NodeReadyIs { node, ready: NodeReady::True } = record.fact
+            && let Some(from) = since.remove(&node)
+        {
+            stretches[node.index()].push((from, at));
+        }
+    }
+    since.into_iter().for_each(|(node, from)| stretches[node.index()].push((from, trace.end.secs_f64())));
+    stretches
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::report::tests::fixtures;
+
+    #[test]
+    fn replacement_node_shares_the_lane_of_the_node_it_replaces() {
+        let lanes = lanes(&fixtures::holds(), &fixtures::small_trace());
+        let labels: Vec<&str> = lanes.iter().map(|lane| lane.label.as_str()).collect();
+        assert_eq!(labels, ["master-1", "master-2", "master-3", "nodes-1", "nodes-2", "nodes-3"]);
+        let versions: Vec<String> = lanes[3].lives.iter().map(|(_, version)| version.to_string()).collect();
+        assert_eq!(versions, ["1.14.10", "1.15.7"]);
+        assert!(lanes[3].lives[0].0.1 < lanes[3].lives[1].0.0, "a gap between two machines");
+    }
+
+    #[test]
+    fn an_instance_that_never_joins_is_never_ready() {
+        let mut trace = fixtures::small_trace();
+        let replacement = NodeId::from_index(trace.names.nodes.len() - 1);
+        trace.records.retain(|record| !matches!(record.fact, Fact::NodeReadyIs { node, .. } if node == replacement));
+        let lane = lanes(&fixtures::holds(), &trace).pop().expect("a lane");
+        let (life, version) = lane.lives[1];
+        assert_eq!(lane.unready.last(), Some(&life));
+        assert!(lane.ready.iter().all(|((from, to), own)| *own != version || from == to));
+    }
+
+    #[test]
+    fn cluster_wide_step_gets_its_own_lane() {
+        let mut outcome = fixtures::holds();
+        outcome.upgrade.steps.push(crate::sim::outcome::Step {
+            unit: "cluster".to_owned(),
+            phase: "gate".to_owned(),
+            start_s: 1.0,
+            end_s: None,
+        });
+        let lanes = lanes(&outcome, &fixtures::small_trace());
+        assert_eq!((lanes[0].label.as_str(), &lanes[0].kind), ("cluster", &LaneKind::Plan));
+        assert_eq!(lanes[0].phases, [((1.0, outcome.sim_seconds), StepPhase::Gate)]);
+    }
+
+    #[test]
+    fn only_numeric_suffixes_are_stripped_from_node_names() {
+        assert_eq!(
+            [base_node_name("workers-2.1"), base_node_name("ip-10.eu"), base_node_name("n.")],
+            ["workers-2", "ip-10.eu", "n."]
+        );
+        assert_eq!([pool_name("workers-2"), pool_name("gpu"), pool_name("a-b-12")], ["workers", "gpu", "a-b"]);
+    }
+}

@@ -1,0 +1,35 @@
+//! Resolves overlapping upgrade phases for display.
+
+use crate::base::ColdSort;
+
+/// A time interval as (start, end) in seconds.
+type Interval = (f64, f64);
+
+/// The visible parts of the phases, in time order. Where phases overlap, the one that started last hides the others.
+pub(crate) fn visible_phases<P: Copy>(phases: &[(Interval, P)]) -> Vec<(Interval, P)> {
+    let mut sorted = phases.to_vec();
+    sorted.cold_sort_by(|((a, _), _), ((b, _), _)| a.total_cmp(b));
+    let mut shown = Vec::new();
+    for (index, &(stretch, phase)) in sorted.iter().enumerate() {
+        let mut parts = vec![stretch];
+        for &((from, to), _) in &sorted[index + 1..] {
+            let left = parts.iter().map(|&(a, b)| (a, b.min(from)));
+            let right = parts.iter().map(|&(a, b)| (a.max(to), b));
+            parts = left.chain(right).filter(|(a, b)| b > a).collect();
+        }
+        shown.extend(parts.into_iter().map(|part| (part, phase)));
+    }
+    shown.cold_sort_by(|((a, _), _), ((b, _), _)| a.total_cmp(b));
+    shown
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn later_phase_hides_the_earlier_one_where_they_overlap() {
+        let phases = [((0.0, 10.0), "gate"), ((3.0, 7.0), "booting")];
+        assert_eq!(visible_phases(&phases), [((0.0, 3.0), "gate"), ((3.0, 7.0), "booting"), ((7.0, 10.0), "gate")]);
+    }
+}

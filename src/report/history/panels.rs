@@ -1,0 +1,333 @@
+//! The timeline panels below the node lanes: etcd failure tolerance, API availability and clients, ready pods, and
+//! requests.
+
+use super::api_clients::ClientSeries;
+use super::series::{ApiHealth, LossMark, ReadyPods, Steps};
+use crate::base::ColdSort;
+use crate::report::charts::canvas::{Align, Canvas};
+use crate::report::charts::palette::{self, AXIS_LINE, BLUE, GREEN, MUTED, ORANGE, SKY, TEXT, VERMILLION};
+use crate::report::figures::{count, length};
+use crate::world::messages::fact::Loss;
+
+/// Font size of labels, in pixels.
+pub(crate) const LABEL_SIZE: i32 = 14;
+/// Font size of axis labels and notes, in pixels. All font sizes are even, because plotters rounds the half pixels of
+/// odd sizes inconsistently.
+pub(crate) const NOTE_FONT: i32 = 12;
+/// Minimum width of a mark in pixels, so that even the shortest event is visible.
+const MIN_MARK_WIDTH: i32 = 2;
+/// Width of a histogram bar of lost requests, in pixels.
+const BIN_WIDTH: i32 = 4;
+
+/// Maps simulated time to x coordinates.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct Axis {
+    /// Left edge, in pixels.
+    pub(crate) left: i32,
+    /// Right edge, in pixels.
+    pub(crate) right: i32,
+    /// The time at the left edge, in seconds.
+    pub(crate) from: f64,
+    /// The time at the right edge, in seconds.
+    pub(crate) to: f64,
+}
+
+impl Axis {
+    /// The x coordinate of a time, clamped to the ends of the axis.
+    pub(crate) fn x(&self, seconds: f64) -> i32 {
+        let share = ((seconds - self.from) / (self.to - self.from).max(1e-9)).clamp(0.0, 1.0);
+        self.left + (share * f64::from(self.width())).round() as i32
+    }
+
+    /// The length of the axis, in pixels.
+    pub(crate) const fn width(&self) -> i32 {
+        self.right - self.left
+    }
+
+    /// The left edge and width of a time interval, at least `narrowest` pixels wide and clipped to the axis. `None` if
+    /// the interval is outside the axis.
+    pub(crate) fn pixel_span(&self, (from, to): (f64, f64), narrowest: i32) -> Option<(i32, i32)> {
+        if to < self.from || from > self.to {
+            return None;
+        }
+        let (start, end) = (self.x(from), self.x(to));
+        let width = (end - start).max(narrowest);
+        Some((start.min(self.right - width).max(self.left), width.min(self.width())))
+    }
+
+    /// Splits a step function into time intervals, each with its value.
+    fn segments<T: Copy>(&self, steps: &Steps<T>) -> Vec<((f64, f64), T)> {
+        let ends = steps.iter().skip(1).map(|&(at, _)| at).chain([self.to]);
+        steps.iter().zip(ends).map(|(&(at, value), end)| ((at, end), value)).collect()
+    }
+}
+
+/// The vertical position and size of a panel.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct PanelArea {
+    /// Top edge, in pixels.
+    pub(crate) top: i32,
+    /// Height, in pixels.
+    pub(crate) height: i32,
+}
+
+impl PanelArea {
+    const fn bottom(self) -> i32 {
+        self.top + self.height
+    }
+    const fn middle(self) -> i32 {
+        self.top + self.height / 2
+    }
+}
+
+/// Draws a panel's name, with a summary below it, to the left of the axis.
+pub(crate) fn draw_labels(canvas: &mut Canvas, axis: &Axis, place: PanelArea, name: &str, note: &str) {
+    /// Pixels reserved for the tick labels of the vertical axis.
+    const TICK_LABEL_WIDTH: i32 = 40;
+    let x = axis.left - TICK_LABEL_WIDTH;
+    let room = x - 8;
+    let apart = if note.is_empty() { 0 } else { 8 };
+    let name = crate::report::charts::canvas::truncate_to(name, room, LABEL_SIZE, false);
+    canvas.text((x, place.middle() - apart), &name, LABEL_SIZE, TEXT, Align::End);
+    if !note.is_empty() {
+        let note = crate::report::charts::canvas::truncate_to(note, room, NOTE_FONT, false);
+        canvas.text((x, place.middle() + apart), &note, NOTE_FONT, MUTED, Align::End);
+    }
+}
+
+fn draw_tick_label(canvas: &mut Canvas, axis: &Axis, y: i32, text: &str) {
+    canvas.text((axis.left - 6, y), text, NOTE_FONT, MUTED, Align::End);
+}
+
+/// Draws etcd's failure tolerance: a band while positive, a thin warning line at zero, and red hatching without quorum.
+pub(crate) fn draw_etcd(canvas: &mut Canvas, axis: &Axis, place: PanelArea, steps: &Steps<i64>) {
+    if steps.is_empty() {
+        draw_labels(canvas, axis, place, "etcd", "not observed");
+        return;
+    }
+    let low = steps.iter().map(|&(_, margin)| margin).min().unwrap_or_default().min(-1);
+    let high = steps.iter().map(|&(_, margin)| margin).max().unwrap_or_default().max(1);
+    let y = |margin: i64| place.bottom() - (i64::from(place.height) * (margin - low) / (high - low)) as i32;
+    draw_labels(canvas, axis, place, "etcd failure tolerance", &etcd_note(axis, steps));
+    for (stretch, margin) in axis.segments(steps) {
+        let Some((x, w)) = axis.pixel_span(stretch, if margin > 0 { 1 } else { MIN_MARK_WIDTH }) else { continue };
+        match margin {
+            1.. => {
+                canvas.fill(x, y(margin), w, y(0) - y(margin), BLUE.with_opacity(35));
+                canvas.fill(x, y(margin), w, 2, BLUE);
+            }
+            0 => canvas.fill(x, y(0) - 3, w, 6, ORANGE),
+            _ => {
+                canvas.fill(x, place.top, w, place.height, VERMILLION.with_opacity(25));
+                canvas.fill(x, y(0), w, y(margin) - y(0), VERMILLION.with_opacity(55));
+                canvas.hatch(x, y(0), w, y(margin) - y(0), 6, VERMILLION);
+            }
+        }
+    }
+    canvas.line((axis.left, y(0)), (axis.right, y(0)), AXIS_LINE);
+    for margin in [low, 0, high] {
+        let text = if margin > 0 { format!("+{margin}") } else { margin.to_string() };
+        draw_tick_label(canvas, axis, y(margin).clamp(place.top + 5, place.bottom() - 5), &text);
+    }
+}
+
+fn etcd_note(axis: &Axis, steps: &Steps<i64>) -> String {
+    let lasting = |wanted: fn(i64) -> bool| -> f64 {
+        axis.segments(steps).iter().filter(|(_, margin)| wanted(*margin)).map(|((from, to), _)| to - from).sum()
+    };
+    let (broken, bare) = (lasting(|margin| margin < 0), lasting(|margin| margin == 0));
+    if broken > 0.0 {
+        format!("no quorum for {}", length(broken))
+    } else if bare > 0.0 {
+        format!("zero for {}", length(bare))
+    } else {
+        "always at least 1".to_owned()
+    }
+}
+
+/// Draws API availability: green while all requests succeed, hatched while some fail, and solid red while all fail.
+pub(crate) fn draw_api(canvas: &mut Canvas, axis: &Axis, place: PanelArea, steps: &Steps<ApiHealth>) {
+    let pieces = axis.segments(steps);
+    let gone: f64 = pieces.iter().filter(|(_, api)| *api == ApiHealth::None).map(|((from, to), _)| to - from).sum();
+    let note = match (steps.is_empty(), gone > 0.0) {
+        (true, _) => "not observed".to_owned(),
+        (false, true) => format!("unavailable for {}", length(gone)),
+        (false, false) => "always available".to_owned(),
+    };
+    draw_labels(canvas, axis, place, "API server", &note);
+    let mut ordered = pieces;
+    // Draw worse states last, so that a short outage is not painted over.
+    ordered.cold_sort_by_key(|&(_, api)| api);
+    for (stretch, api) in ordered {
+        let Some((x, w)) = axis.pixel_span(stretch, if api == ApiHealth::All { 1 } else { MIN_MARK_WIDTH }) else {
+            continue;
+        };
+        match api {
+            ApiHealth::All => canvas.fill(x, place.top, w, place.height, GREEN.with_opacity(40)),
+            ApiHealth::Some => {
+                canvas.fill(x, place.top, w, place.height, palette::WHITE);
+                canvas.fill(x, place.top, w, place.height, ORANGE.with_opacity(55));
+                canvas.hatch(x, place.top, w, place.height, 6, ORANGE);
+            }
+            ApiHealth::None => canvas.fill(x, place.top, w, place.height, VERMILLION),
+        }
+    }
+}
+
+/// Height of the row for one kind of API client, in pixels.
+pub(crate) const CLIENT_ROW: i32 = 14;
+
+/// Draws a thin row for each kind of API client, filled from the top by the fraction that has lost API access.
+pub(crate) fn draw_api_clients(canvas: &mut Canvas, axis: &Axis, place: PanelArea, kinds: &[ClientSeries]) {
+    for (row, kind) in kinds.iter().enumerate() {
+        let top = place.top + row as i32 * CLIENT_ROW;
+        let height = CLIENT_ROW - 3;
+        let pieces = axis.segments(&kind.steps);
+        let inside = |(from, to): (f64, f64)| (to - from.max(axis.from)).max(0.0);
+        let cut = pieces.iter().filter(|(_, is)| is.served < is.all).map(|(stretch, _)| inside(*stretch)).sum::<f64>();
+        let note = if cut > 0.0 { format!("API gaps {}", length(cut)) } else { "connected".to_owned() };
+        let words = crate::report::charts::canvas::truncate_to(
+            &format!("{}: {note}", kind.name),
+            axis.left - 14,
+            NOTE_FONT,
+            false,
+        );
+        canvas.text((axis.left - 6, top + height / 2), &words, NOTE_FONT, MUTED, Align::End);
+        canvas.fill(axis.left, top, axis.width(), height, GREEN.with_opacity(40));
+        for (stretch, is) in pieces.into_iter().filter(|(_, is)| is.served < is.all) {
+            let Some((x, w)) = axis.pixel_span(stretch, MIN_MARK_WIDTH) else { continue };
+            let part = i64::from(height) * i64::from(is.all - is.served) / i64::from(is.all.max(1));
+            let ink = if is.served == 0 { VERMILLION } else { ORANGE };
+            canvas.fill(x, top, w, (part as i32).max(MIN_MARK_WIDTH), ink);
+        }
+    }
+}
+
+/// Draws a workload's ready pods over time.
+pub(crate) fn draw_ready_pods(canvas: &mut Canvas, axis: &Axis, place: PanelArea, app: &ReadyPods) {
+    let note = format!("minimum {} of {}", app.fewest, app.most);
+    draw_labels(canvas, axis, place, &format!("{}: ready pods", app.app), &note);
+    let most = app.most.max(1);
+    let y = |pods: i64| place.bottom() - (i64::from(place.height - 3) * pods / most) as i32;
+    let mut line = Vec::new();
+    for (stretch, pods) in axis.segments(&app.steps) {
+        // Time with no ready pods must be visible however short it is. Other intervals must not overlap, or they look
+        // darker.
+        let Some((x, w)) = axis.pixel_span(stretch, if pods == 0 { MIN_MARK_WIDTH } else { 0 }) else { continue };
+        let ink = if pods == 0 { VERMILLION } else { SKY.with_opacity(45) };
+        let top = y(pods).min(place.bottom() - 2);
+        canvas.fill(x, top, w, place.bottom() - top, ink);
+        line.extend([(x, y(pods)), (x + w, y(pods))]);
+    }
+    if line.len() > 1 {
+        canvas.path(line, BLUE, 2);
+    }
+    draw_tick_label(canvas, axis, place.top + 5, &most.to_string());
+    draw_tick_label(canvas, axis, place.bottom() - 5, "0");
+}
+
+/// The data of the requests panel.
+pub(crate) struct RequestSeries<'a> {
+    /// Requests per second over time.
+    pub(crate) rates: &'a Steps<f64>,
+    /// Lost requests.
+    pub(crate) marks: &'a [LossMark],
+    /// The intervals in which requests were at risk of being dropped.
+    pub(crate) exposed: &'a [(f64, f64)],
+}
+
+/// Draws requests per second by outcome, with a strip below for the time at risk. The axis is logarithmic, so that one
+/// lost request among thousands is visible.
+pub(crate) fn draw_requests(canvas: &mut Canvas, axis: &Axis, place: PanelArea, asked: &RequestSeries<'_>) {
+    let (marks, exposed) = (asked.marks, asked.exposed);
+    /// Height of the strip that shows the time at risk, in pixels.
+    const STRIP_HEIGHT: i32 = 8;
+    let bars = PanelArea { top: place.top, height: place.height - STRIP_HEIGHT - 4 };
+    let total: u64 = marks.iter().map(|mark| mark.count).sum();
+    let time: f64 = exposed.iter().map(|(from, to)| to - from).sum();
+    let lost = if total == 0 { "none lost".to_owned() } else { format!("{} lost", count(total)) };
+    let note = if time > 0.0 { format!("{lost}, at risk {}", length(time)) } else { lost };
+    draw_labels(canvas, axis, place, "requests per second", &note);
+    let bins = bin_losses(axis, marks);
+    let second = f64::from(axis.width()) / (axis.to - axis.from) / f64::from(BIN_WIDTH);
+    let lost_most = bins.iter().map(|bin| bin.iter().sum::<f64>() * second).fold(0.0, f64::max);
+    let top = asked.rates.iter().map(|(_, rate)| *rate).fold(lost_most, f64::max).max(1.0);
+    let up = |rate: f64| (libm::log1p(rate) / libm::log1p(top) * f64::from(bars.height - 4)).round() as i32;
+    for (stretch, rate) in axis.segments(asked.rates) {
+        if let Some((x, w)) = axis.pixel_span(stretch, 0) {
+            canvas.fill(x, bars.bottom() - up(rate), w, up(rate), GREEN.with_opacity(22));
+            canvas.fill(x, bars.bottom() - up(rate), w, 2, GREEN);
+        }
+    }
+    draw_tick_label(canvas, axis, bars.top + 5, &count(top.round() as u64));
+    draw_tick_label(canvas, axis, bars.bottom() - 5, "0");
+    // Label the middle of the logarithmic axis. Otherwise a few losses would look like half of all requests.
+    let powers = (0..10).map(|power| 10_u64.pow(power));
+    let middle = powers.min_by_key(|rate| (up(*rate as f64) - bars.height / 2).abs()).unwrap_or(1);
+    if (16..=bars.height - 16).contains(&up(middle as f64)) {
+        let y = bars.bottom() - up(middle as f64);
+        draw_tick_label(canvas, axis, y, &count(middle));
+        canvas.line((axis.left, y), (axis.left + 6, y), MUTED);
+    }
+    for &stretch in exposed {
+        if let Some((x, w)) = axis.pixel_span(stretch, MIN_MARK_WIDTH) {
+            canvas.fill(x, place.bottom() - STRIP_HEIGHT, w, STRIP_HEIGHT, VERMILLION.with_opacity(70));
+        }
+    }
+    canvas.line((axis.left, bars.bottom()), (axis.right, bars.bottom()), AXIS_LINE);
+    if total == 0 {
+        let words = if time > 0.0 { "no requests lost, but some were at risk" } else { "no requests lost" };
+        canvas.text(((axis.left + axis.right) / 2, bars.middle()), words, LABEL_SIZE, MUTED, Align::Middle);
+        return;
+    }
+    for (index, bin) in bins.iter().enumerate() {
+        let x = axis.left + index as i32 * BIN_WIDTH;
+        let (mut y, all) = (bars.bottom(), bin.iter().sum::<f64>().max(f64::MIN_POSITIVE));
+        for (loss, &lost) in Loss::ALL.iter().zip(bin) {
+            let height = (lost / all * f64::from(up(all * second).max(3))).round() as i32;
+            let height = if lost > 0.0 { height.max(2) } else { 0 };
+            y -= height;
+            canvas.fill(x, y, BIN_WIDTH.min(axis.right - x), height, palette::loss_color(*loss));
+        }
+    }
+}
+
+/// Counts lost requests by histogram bar and cause. Losses that span several bars are spread evenly over them.
+fn bin_losses(axis: &Axis, marks: &[LossMark]) -> Vec<[f64; Loss::ALL.len()]> {
+    let mut bins = vec![[0.0; Loss::ALL.len()]; (axis.width() / BIN_WIDTH).max(1) as usize];
+    let last = bins.len() - 1;
+    let bin = |seconds: f64| (((axis.x(seconds) - axis.left) / BIN_WIDTH) as usize).min(last);
+    for mark in marks {
+        let cause = Loss::ALL.iter().position(|&loss| loss == mark.loss).unwrap_or_default();
+        let (first, end) = (bin(mark.from), bin(mark.to));
+        for slot in &mut bins[first..=end] {
+            slot[cause] += mark.count as f64 / (end - first + 1) as f64;
+        }
+    }
+    bins
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const AXIS: Axis = Axis { left: 100, right: 1100, from: 0.0, to: 1000.0 };
+
+    #[test]
+    fn intervals_get_a_minimum_width_and_are_clipped_to_the_axis() {
+        assert_eq!(AXIS.pixel_span((10.0, 10.001), 2), Some((110, 2)));
+        assert_eq!(AXIS.pixel_span((1000.0, 1000.0), 2), Some((1098, 2)));
+        assert_eq!(AXIS.pixel_span((-5.0, 2000.0), 2), Some((100, 1000)));
+        assert_eq!(AXIS.pixel_span((1001.0, 1002.0), 2), None);
+    }
+
+    #[test]
+    fn binning_preserves_the_total_of_lost_requests() {
+        let marks = [
+            LossMark { from: 5.0, to: 300.0, loss: Loss::Refused, count: 31 },
+            LossMark { from: 990.0, to: 1000.0, loss: Loss::NoTarget, count: 7 },
+        ];
+        let total: f64 = bin_losses(&AXIS, &marks).iter().flatten().sum();
+        assert!((total - 38.0).abs() < 1e-9, "{total}");
+    }
+}

@@ -1,0 +1,211 @@
+//! Draws the timeline's lanes: one row for each node, or one area chart for each node pool if there are too many nodes.
+
+use super::lanes::Lane;
+use super::panels::{Axis, NOTE_FONT, PanelArea, draw_labels};
+use crate::base::Version;
+use crate::report::charts::canvas::{Align, Canvas, text_width, truncate_to};
+use crate::report::charts::palette::{self, AXIS_LINE, MUTED, PHASES, TEXT, WHITE};
+use crate::world::messages::fact::StepPhase;
+
+/// Minimum height of a row, in pixels.
+pub(crate) const MIN_HEIGHT: i32 = 16;
+/// Maximum height of a row, in pixels.
+pub(crate) const MAX_HEIGHT: i32 = 36;
+/// Minimum width of an upgrade phase, in pixels.
+const MIN_WIDTH: i32 = 1;
+/// Upper bound on the floating-point error in a sum of node counts.
+const ROUNDING_ERROR: f64 = 1e-6;
+
+/// Draws one row for each lane.
+pub(crate) fn draw_nodes(canvas: &mut Canvas, axis: &Axis, place: PanelArea, lanes: &[Lane], versions: &[Version]) {
+    let step = place.height / (lanes.len() as i32).max(1);
+    for (index, lane) in lanes.iter().enumerate() {
+        let row = PanelArea { top: place.top + index as i32 * step, height: (step - step / 6).max(3) };
+        draw_node(canvas, axis, row, lane, versions);
+    }
+}
+
+fn draw_node(canvas: &mut Canvas, axis: &Axis, row: PanelArea, lane: &Lane, versions: &[Version]) {
+    let middle = row.top + row.height / 2;
+    let name = truncate_to(&lane.label, axis.left - 16, super::panels::LABEL_SIZE, false);
+    canvas.text((axis.left - 8, middle), &name, super::panels::LABEL_SIZE, TEXT, Align::End);
+    canvas.line((axis.left, middle), (axis.right - 1, middle), AXIS_LINE);
+    for &(life, version) in &lane.lives {
+        if let Some((x, w)) = axis.pixel_span(life, MIN_WIDTH) {
+            canvas.fill(x, row.top, w, row.height, version_color(version, versions));
+        }
+    }
+    for &stretch in &lane.unready {
+        if let Some((x, w)) = axis.pixel_span(stretch, MIN_WIDTH) {
+            canvas.fill(x, row.top + row.height - 3, w, 3, TEXT);
+        }
+    }
+    // Phases leave a strip at the bottom uncovered, so that the node's version and readiness stay visible.
+    let rim = (row.height / 7).clamp(1, 4);
+    for &(stretch, phase) in &lane.phases {
+        if let Some((x, w)) = axis.pixel_span(stretch, MIN_WIDTH) {
+            canvas.fill(x, row.top, w, row.height - rim, palette::phase_color(phase));
+        }
+    }
+    draw_phase_names(canvas, axis, row, rim, lane);
+    draw_version_names(canvas, axis, row, lane);
+}
+
+/// Labels the upgrade phases that are wide enough for their name.
+fn draw_phase_names(canvas: &mut Canvas, axis: &Axis, row: PanelArea, rim: i32, lane: &Lane) {
+    for &(stretch, phase) in &lane.phases {
+        let Some((x, w)) = axis.pixel_span(stretch, MIN_WIDTH) else { continue };
+        if row.height >= MIN_HEIGHT - 2 && text_width(phase.name(), NOTE_FONT, false) + 6 <= w {
+            let ink = if palette::phase_is_dark(phase) { WHITE } else { TEXT };
+            canvas.text((x + w / 2, row.top + (row.height - rim) / 2), phase.name(), NOTE_FONT, ink, Align::Middle);
+        }
+    }
+}
+
+/// Labels each instance with its Kubernetes version, in its longest interval without an upgrade phase.
+fn draw_version_names(canvas: &mut Canvas, axis: &Axis, row: PanelArea, lane: &Lane) {
+    if row.height < MIN_HEIGHT - 2 {
+        return;
+    }
+    for &(life, version) in &lane.lives {
+        let mut free: Option<(f64, f64)> = None;
+        let mut at = life.0.max(axis.from);
+        let busy = lane.phases.iter().map(|&(stretch, _)| stretch).filter(|&(_, to)| to > life.0);
+        for (from, to) in busy.chain([(life.1, life.1)]) {
+            let gap = (at, from.min(life.1));
+            if free.is_none_or(|best| gap.1 - gap.0 > best.1 - best.0) {
+                free = Some(gap);
+            }
+            at = at.max(to);
+        }
+        let Some((x, w)) = free.filter(|gap| gap.1 > gap.0).and_then(|gap| axis.pixel_span(gap, MIN_WIDTH)) else {
+            continue;
+        };
+        let text = version.to_string();
+        if text_width(&text, NOTE_FONT, false) + 8 <= w {
+            canvas.text((x + w / 2, row.top + row.height / 2), &text, NOTE_FONT, TEXT, Align::Middle);
+        }
+    }
+}
+
+/// The shade of a Kubernetes version among all versions in the run.
+pub(crate) fn version_color(version: Version, versions: &[Version]) -> palette::Rgba {
+    let index = versions.iter().position(|&other| other == version).unwrap_or_default();
+    palette::version_shade(index, versions.len())
+}
+
+/// Draws a node pool as areas: above, the Ready nodes by version and the other nodes; below, the nodes in each phase.
+pub(crate) fn draw_pool(
+    canvas: &mut Canvas,
+    axis: &Axis,
+    place: PanelArea,
+    name: &str,
+    lanes: &[&Lane],
+    versions: &[Version],
+) {
+    /// Width of a column, in pixels. Each column shows the mean count over its time interval.
+    const COLUMN_WIDTH: i32 = 3;
+    let bins = (axis.width() / COLUMN_WIDTH).max(1);
+    let seconds = (axis.to - axis.from) / f64::from(bins);
+    let (mut by_version, mut by_phase) = (AreaChart::new(bins, versions.len() + 1), AreaChart::new(bins, PHASES.len()));
+    for lane in lanes {
+        lane.unready.iter().for_each(|stretch| by_version.add(axis, seconds, *stretch, versions.len()));
+        for &(life, version) in &lane.ready {
+            let series = versions.iter().position(|&other| other == version).unwrap_or_default();
+            by_version.add(axis, seconds, life, series);
+        }
+        for &(stretch, phase) in &lane.phases {
+            let series = PHASES.iter().position(|&other| other == phase).unwrap_or_default();
+            by_phase.add(axis, seconds, stretch, series);
+        }
+    }
+    let most = by_phase.max_total();
+    let height = if most > 0.0 { place.height * 45 / 100 } else { place.height };
+    let above = PanelArea { top: place.top, height };
+    let below = PanelArea { top: above.top + above.height + 10, height: place.height - above.height - 10 };
+    draw_labels(canvas, axis, above, name, "Ready nodes by version");
+    let inks: Vec<palette::Rgba> =
+        versions.iter().map(|version| version_color(*version, versions)).chain([TEXT]).collect();
+    by_version.draw(
+        canvas,
+        axis,
+        above,
+        COLUMN_WIDTH,
+        (by_version.max_total() - ROUNDING_ERROR).ceil().max(1.0),
+        &inks,
+    );
+    if most <= 0.0 {
+        return;
+    }
+    let most = (most - ROUNDING_ERROR).max(1.0);
+    draw_labels(canvas, axis, below, "nodes in progress", &format!("at most {} at once", most.ceil() as u64));
+    by_phase.draw(canvas, axis, below, COLUMN_WIDTH, most, &PHASES.map(palette::phase_color));
+}
+
+/// Mean node counts by column and series, for a stacked area chart.
+struct AreaChart {
+    series: usize,
+    cells: Vec<f64>,
+}
+
+impl AreaChart {
+    fn new(columns: i32, series: usize) -> AreaChart {
+        AreaChart { series: series.max(1), cells: vec![0.0; columns.max(1) as usize * series.max(1)] }
+    }
+
+    /// Counts one node in `series` from `from` to `to`. Each column spans `seconds`.
+    fn add(&mut self, axis: &Axis, seconds: f64, (from, to): (f64, f64), series: usize) {
+        let columns = self.cells.len() / self.series;
+        let first = (((from - axis.from) / seconds).max(0.0) as usize).min(columns);
+        let last = (((to - axis.from) / seconds).max(0.0).ceil() as usize).min(columns);
+        for column in first..last {
+            let start = axis.from + seconds * column as f64;
+            let shared = (to.min(start + seconds) - from.max(start)).max(0.0);
+            self.cells[column * self.series + series] += shared / seconds;
+        }
+    }
+
+    fn max_total(&self) -> f64 {
+        self.cells.chunks(self.series).map(|column| column.iter().sum::<f64>()).fold(0.0, f64::max)
+    }
+
+    /// Draws the stacked areas, merging adjacent columns of equal shape into one rectangle.
+    fn draw(&self, canvas: &mut Canvas, axis: &Axis, place: PanelArea, width: i32, most: f64, inks: &[palette::Rgba]) {
+        let bottom = place.top + place.height;
+        canvas.fill(axis.left, place.top, axis.width(), place.height, palette::PANEL_FILL);
+        let tops = |column: usize| -> Vec<i32> {
+            let mut sum = 0.0;
+            let cells = &self.cells[column * self.series..(column + 1) * self.series];
+            cells
+                .iter()
+                .map(|n| {
+                    sum += n;
+                    (sum / most * f64::from(place.height)).round() as i32
+                })
+                .collect()
+        };
+        let columns = self.cells.len() / self.series;
+        let mut start = 0;
+        while start < columns {
+            let shape = tops(start);
+            let end = (start + 1..columns).find(|&column| tops(column) != shape).unwrap_or(columns);
+            let x = axis.left + start as i32 * width;
+            let w = if end == columns { axis.right - x } else { (end - start) as i32 * width };
+            let mut under = 0;
+            for (top, &ink) in shape.into_iter().zip(inks) {
+                canvas.fill(x, bottom - top, w, top - under, ink);
+                under = top;
+            }
+            start = end;
+        }
+        canvas.text((axis.left - 6, place.top + 5), &(most.ceil() as u64).to_string(), NOTE_FONT, MUTED, Align::End);
+        canvas.text((axis.left - 6, bottom - 5), "0", NOTE_FONT, MUTED, Align::End);
+        canvas.line((axis.left, bottom), (axis.right, bottom), AXIS_LINE);
+    }
+}
+
+/// The upgrade phases that occur in the lanes, in the order of the legend.
+pub(crate) fn phases_used(lanes: &[Lane]) -> Vec<StepPhase> {
+    let used = |phase: &StepPhase| lanes.iter().any(|lane| lane.phases.iter().any(|(_, other)| other == phase));
+    PHASES.into_iter().filter(used).collect()
+}

@@ -1,0 +1,259 @@
+//! Extracts the time series for charts from a trace: etcd failure tolerance, ready pods, API availability and request
+//! loss.
+
+use std::collections::BTreeMap;
+
+use crate::base::{Id, Time};
+use crate::observe::trace::Trace;
+use crate::world::ids::{AppId, GroupId, PodId};
+use crate::world::messages::fact::{Fact, Loss};
+
+/// A step function: each value holds from its time, in seconds, until the next entry.
+pub(crate) type Steps<T> = Vec<(f64, T)>;
+
+/// The availability of the Kubernetes API for new requests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum ApiHealth {
+    /// Every API server in rotation responds.
+    All,
+    /// Some API servers in rotation do not respond.
+    Some,
+    /// No API server responds.
+    None,
+}
+
+/// The clients' total request rate over time, in requests per second.
+pub(crate) fn request_rates(trace: &Trace) -> Steps<f64> {
+    trace.rates.iter().map(|(at, rate)| (at.secs_f64(), rate.micros() as f64 / 1e6)).collect()
+}
+
+/// A batch of requests that were lost for the same cause.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct LossMark {
+    /// When the first request was sent, in seconds.
+    pub(crate) from: f64,
+    /// When the last request was lost, in seconds.
+    pub(crate) to: f64,
+    /// The cause of the loss.
+    pub(crate) loss: Loss,
+    /// The number of lost requests.
+    pub(crate) count: u64,
+}
+
+/// The number of a workload's pods that are Ready and not terminating, over time.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct ReadyPods {
+    /// The workload's name.
+    pub(crate) app: String,
+    /// The count after each change.
+    pub(crate) steps: Steps<i64>,
+    /// The highest count.
+    pub(crate) most: i64,
+    /// The lowest count from the `since` time on.
+    pub(crate) fewest: i64,
+}
+
+/// etcd's failure tolerance over time: the voting members that are up, minus the quorum. Empty if the trace has no
+/// quorum events.
+pub(crate) fn etcd_tolerance(trace: &Trace) -> Steps<i64> {
+    let margin = |up: u32, voters: u32| i64::from(up) - i64::from(voters / 2 + 1);
+    let mut steps: Steps<i64> = Vec::new();
+    for record in &trace.records {
+        let Fact::QuorumIs { up, voters } = record.fact else { continue };
+        if steps.is_empty() && record.at > Time::ZERO {
+            // A run starts in a steady state, so all voting members were up before the first quorum event.
+            steps.push((0.0, margin(voters, voters)));
+        }
+        push_step(&mut steps, record.at, margin(up, voters));
+    }
+    steps
+}
+
+/// API availability over time. Empty if the trace has no API availability events.
+pub(crate) fn api_health(trace: &Trace) -> Steps<ApiHealth> {
+    let mut steps: Steps<ApiHealth> = Vec::new();
+    for record in &trace.records {
+        let Fact::ApiServes { answering, in_rotation } = record.fact else { continue };
+        if steps.is_empty() && record.at > Time::ZERO {
+            steps.push((0.0, ApiHealth::All));
+        }
+        let state = match (answering, in_rotation) {
+            (0, _) => ApiHealth::None,
+            (answering, all) if answering < all => ApiHealth::Some,
+            _ => ApiHealth::All,
+        };
+        push_step(&mut steps, record.at, state);
+    }
+    steps
+}
+
+/// The ready pods of each workload over time. The minimum ignores the time before `since`.
+pub(crate) fn ready_pods(trace: &Trace, since: f64) -> Vec<ReadyPods> {
+    let names = &trace.names;
+    let mut is_ready = ready_at_start(trace);
+    let mut deleting = vec![false; is_ready.len()];
+    let mut counts: Vec<i64> = vec![0; names.apps.len()];
+    for (pod, &app) in names.app_of.entries() {
+        if is_ready.get(pod.index()) == Some(&true) && app.index() < counts.len() {
+            counts[app.index()] += 1;
+        }
+    }
+    let mut steps: Vec<Steps<i64>> = counts.iter().map(|&n| vec![(0.0, n)]).collect();
+    for record in &trace.records {
+        let Some((pod, ready)) = readiness_change(record.fact, &mut deleting) else { continue };
+        let (Some(was), Some(&app)) = (is_ready.get_mut(pod.index()), names.app_of.get(pod)) else { continue };
+        if *was != ready && app.index() < counts.len() {
+            *was = ready;
+            counts[app.index()] += if ready { 1 } else { -1 };
+            push_step(&mut steps[app.index()], record.at, counts[app.index()]);
+        }
+    }
+    let summed = |(app, steps): (usize, Steps<i64>)| {
+        let most = steps.iter().map(|&(_, n)| n).max().unwrap_or_default();
+        let fewest = fewest_since(&steps, since);
+        ReadyPods { app: names.apps[AppId::from_index(app)].clone(), steps, most, fewest }
+    };
+    steps.into_iter().enumerate().map(summed).collect()
+}
+
+/// Whether each pod is Ready at the start of the run, inferred from its first trace event.
+pub(crate) fn ready_at_start(trace: &Trace) -> Vec<bool> {
+    let mut first: Vec<Option<bool>> = vec![None; trace.names.pods.len()];
+    for record in &trace.records {
+        let (pod, state) = match record.fact {
+            Fact::PodCreated { pod } => (pod, false),
+            Fact::PodReady { pod, ready } => (pod, !ready),
+            Fact::PodDeleting { pod } | Fact::PodGone { pod } => (pod, true),
+            _ => continue,
+        };
+        if let Some(first) = first.get_mut(pod.index()) {
+            first.get_or_insert(state);
+        }
+    }
+    first.into_iter().map(|first| first.unwrap_or(true)).collect()
+}
+
+/// The pod and its new readiness, if the trace event changes it. A terminating pod never counts as ready again.
+fn readiness_change(fact: Fact, deleting: &mut [bool]) -> Option<(PodId, bool)> {
+    if let Fact::PodDeleting { pod } | Fact::PodGone { pod } = fact {
+        if let Some(deleting) = deleting.get_mut(pod.index()) {
+            *deleting = true;
+        }
+        return Some((pod, false));
+    }
+    let Fact::PodReady { pod, ready } = fact else { return None };
+    Some((pod, ready && deleting.get(pod.index()) != Some(&true)))
+}
+
+fn fewest_since(steps: &Steps<i64>, since: f64) -> i64 {
+    let before = steps.iter().rfind(|&&(at, _)| at <= since).map(|&(_, n)| n);
+    let after = steps.iter().filter(|&&(at, _)| at > since).map(|&(_, n)| n);
+    before.into_iter().chain(after).min().unwrap_or_default()
+}
+
+/// All request losses of the run, in time order.
+pub(crate) fn losses(trace: &Trace) -> Vec<LossMark> {
+    let mark = |record: &crate::observe::trace::Record| {
+        let Fact::RequestsLost { loss, count, since, .. } = record.fact else { return None };
+        let to = record.at.secs_f64();
+        Some(LossMark { from: since.secs_f64().min(to), to, loss, count })
+    };
+    trace.records.iter().filter_map(mark).collect()
+}
+
+/// The intervals in which requests were at risk of being dropped, merged and sorted, in seconds.
+pub(crate) fn at_risk_intervals(trace: &Trace) -> Vec<(f64, f64)> {
+    let mut open: BTreeMap<(GroupId, Option<PodId>, Loss), Time> = BTreeMap::new();
+    let mut spans: Vec<(Time, Time)> = Vec::new();
+    for record in &trace.records {
+        if let Fact::Exposed { lasting, .. } = record.fact {
+            spans.push((record.at - lasting, record.at));
+        } else if let Fact::ExposureBegan { group, pod, loss } = record.fact {
+            open.entry((group, pod, loss)).or_insert(record.at);
+        } else if let Fact::ExposureEnded { group, pod, loss } = record.fact
+            && let Some(from) = open.remove(&(group, pod, loss))
+        {
+            spans.push((from, record.at));
+        }
+    }
+    spans.extend(open.into_values().map(|from| (from, trace.end.max(from))));
+    spans.sort_unstable();
+    let mut merged: Vec<(Time, Time)> = Vec::new();
+    for (from, to) in spans {
+        match merged.last_mut() {
+            Some(last) if from <= last.1 => last.1 = last.1.max(to),
+            Some(_) | None => merged.push((from, to)),
+        }
+    }
+    merged.into_iter().map(|(from, to)| (from.secs_f64(), to.secs_f64())).collect()
+}
+
+/// Appends a step. It replaces a step with the same time, and is skipped if the value is unchanged.
+fn push_step<T: PartialEq>(steps: &mut Steps<T>, at: Time, value: T) {
+    let at = at.secs_f64();
+    if steps.last().is_some_and(|last| last.0 == at) {
+        steps.pop();
+    }
+    if steps.last().is_none_or(|last| last.1 != value) {
+        steps.push((at, value));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::Span;
+    use crate::observe::trace::Record;
+    use crate::report::tests::fixtures;
+
+    fn trace(facts: &[(u64, Fact)]) -> Trace {
+        let mut trace = Trace { end: Time::ZERO + Span::secs(100), ..Trace::default() };
+        for &(at, fact) in facts {
+            trace.records.push(Record { at: Time::ZERO + Span::secs(at), event: 0, fact });
+        }
+        trace
+    }
+
+    #[test]
+    fn etcd_failure_tolerance_is_members_up_minus_quorum() {
+        let up = |up| Fact::QuorumIs { up, voters: 3 };
+        let margin = etcd_tolerance(&trace(&[(10, up(2)), (20, up(1)), (30, up(3))]));
+        assert_eq!(margin, [(0.0, 1), (10.0, 0), (20.0, -1), (30.0, 1)]);
+        assert_eq!(etcd_tolerance(&trace(&[])), []);
+    }
+
+    #[test]
+    fn overlapping_at_risk_intervals_are_merged() {
+        let (group, pod, loss) = (GroupId(0), None, Loss::Refused);
+        let spans = at_risk_intervals(&trace(&[
+            (10, Fact::ExposureBegan { group, pod, loss }),
+            (12, Fact::Exposed { group, pod, loss, lasting: Span::secs(4) }),
+            (20, Fact::ExposureEnded { group, pod, loss }),
+            (90, Fact::ExposureBegan { group: GroupId(1), pod, loss }),
+        ]));
+        assert_eq!(spans, [(8.0, 20.0), (90.0, 100.0)]);
+    }
+
+    #[test]
+    fn terminating_pods_do_not_count_as_ready() {
+        let trace = fixtures::small_trace();
+        let web = &ready_pods(&trace, 0.0)[0];
+        assert_eq!((web.app.as_str(), web.most, web.fewest), ("web", 6, 4));
+    }
+
+    #[test]
+    fn an_api_without_a_server_that_answers_is_unavailable() {
+        let serves = |answering, in_rotation| Fact::ApiServes { answering, in_rotation };
+        let states = api_health(&trace(&[
+            (0, serves(3, 3)),
+            (5, serves(2, 3)),
+            (6, serves(2, 2)),
+            (7, serves(0, 1)),
+            (8, serves(0, 0)),
+        ]));
+        assert_eq!(
+            states,
+            [(0.0, ApiHealth::All), (5.0, ApiHealth::Some), (6.0, ApiHealth::All), (7.0, ApiHealth::None)]
+        );
+    }
+}

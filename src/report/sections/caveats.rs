@@ -1,0 +1,108 @@
+//! The lines under a verdict that state its scope: unsimulated input, assumed values and problems that predate the
+//! upgrade.
+
+use crate::import::FACTS_FILE;
+use crate::report::figures::counted;
+use crate::report::terminal::page::Page;
+use crate::sim::caveats::{Assumption, Caveats, Coverage};
+use crate::sim::outcome::Verdict;
+
+/// The maximum number of pre-existing problems that are printed.
+const EXISTING_PROBLEMS_MAX: usize = 5;
+/// The maximum number of ids of unsimulated input (gaps) that are printed when that input does not affect the verdict.
+const GAP_IDS_MAX: usize = 5;
+
+/// The next step after a verdict that is undecided because of unsimulated input or assumed values.
+pub(crate) fn next_step(caveats: &Caveats) -> Option<&'static str> {
+    caveats.objection()?;
+    Some(match caveats.open_gaps().next() {
+        Some(_) => {
+            "Supply the input that each GAP line above asks for, or ignore it with --accept ID, and run the command again."
+        }
+        None => "Set the real value of each assumption listed above, or run the command without --strict.",
+    })
+}
+
+/// Whether [`print_section`] prints anything.
+pub(crate) fn has_lines(caveats: &Caveats, existing_problems: &[String], verdict: Verdict) -> bool {
+    !existing_problems.is_empty() || !paragraphs(caveats, verdict).is_empty()
+}
+
+/// Prints the scope of a verdict: unsimulated input, assumed values and problems that predate the upgrade.
+pub(crate) fn print_section(page: &mut Page, caveats: &Caveats, existing_problems: &[String], verdict: Verdict) {
+    for note in scope_notes(caveats, verdict) {
+        page.paragraph("  ", &note);
+    }
+    for problem in existing_problems.iter().take(EXISTING_PROBLEMS_MAX) {
+        page.paragraph("  before the upgrade: ", problem);
+    }
+    if let more @ 1.. = existing_problems.len().saturating_sub(EXISTING_PROBLEMS_MAX) {
+        page.paragraph("  before the upgrade: ", &format!("{more} more problems are listed in the JSON result"));
+    }
+    for gap in caveats.open_gaps().filter(|_| verdict != Verdict::Refuted) {
+        page.paragraph("GAP      ", &gap.summary());
+        page.paragraph("         Fix: ", &gap.fix);
+        page.paragraph("         ", &format!("Or accept it with --accept {}", gap.id));
+    }
+    for gap in caveats.gaps.iter().filter(|gap| gap.accepted && verdict != Verdict::Refuted) {
+        page.paragraph("ACCEPTED ", &gap.summary());
+    }
+    for assumption in &caveats.assumptions {
+        let Some(consequence) = &assumption.consequence else { continue };
+        page.paragraph("ASSUMED  ", &format!("{}. {consequence}.", assumption.message));
+        let Some(fact) = &assumption.fact else {
+            page.paragraph("         ", &assumption.option);
+            continue;
+        };
+        page.paragraph("         ", &format!("State the real value in {FACTS_FILE}:"));
+        fact.lines().for_each(|line| page.line(&format!("           {line}")));
+        page.paragraph("         or with ", &assumption.option);
+    }
+}
+
+/// The unsimulated input and assumed values as labelled paragraphs, for a report that does its own layout.
+pub(crate) fn paragraphs(caveats: &Caveats, verdict: Verdict) -> Vec<(&'static str, String)> {
+    let open = caveats.open_gaps().map(|gap| ("Gap", gap.warning()));
+    let accepted = caveats.gaps.iter().filter(|gap| gap.accepted).map(|gap| ("Accepted gap", gap.summary()));
+    let assumed = caveats.assumptions.iter().filter_map(Assumption::warning).map(|warning| ("Assumed", warning));
+    let notes = scope_notes(caveats, verdict).into_iter().map(|note| ("Scope", note));
+    open.chain(accepted).chain(assumed).chain(notes).collect()
+}
+
+/// One line each on the assumed values that do not change the verdict, the number of workloads with clients, and the
+/// unsimulated input that does not decide the verdict.
+fn scope_notes(caveats: &Caveats, verdict: Verdict) -> Vec<String> {
+    let mut notes = Vec::new();
+    let quiet = caveats.assumptions.iter().filter(|assumption| assumption.consequence.is_none());
+    let topic = |assumption: &Assumption| match assumption.values.get("name") {
+        Some(name) => format!("{} {} (change with --strategy)", assumption.id, name.trim_matches('"')),
+        None => assumption.id.to_owned(),
+    };
+    let mut topics: Vec<String> = quiet.map(topic).collect();
+    topics.dedup();
+    if !topics.is_empty() {
+        let has_facts = caveats.assumptions.iter().any(|assumption| assumption.fact.is_some());
+        let help = if has_facts { "; see `rollproof guide facts`" } else { "" };
+        notes.push(format!("assumed: {}{help}", topics.join(", ")));
+    }
+    match caveats.coverage {
+        Coverage { workloads: 1.., with_clients: 0 } => {
+            notes.push("no requests are judged, because no workload has clients".to_owned());
+        }
+        // The author of a handwritten scenario knows which workloads have clients.
+        Coverage { workloads, with_clients } if with_clients < workloads && !caveats.assumptions.is_empty() => {
+            notes.push(format!(
+                "requests are judged for {with_clients} of {workloads} workloads; the rest have no clients"
+            ));
+        }
+        Coverage { .. } => {}
+    }
+    if verdict == Verdict::Refuted && !caveats.gaps.is_empty() {
+        let ids: Vec<&str> = caveats.gaps.iter().take(GAP_IDS_MAX).map(|gap| gap.id.as_str()).collect();
+        let more = if caveats.gaps.len() > GAP_IDS_MAX { " and more" } else { "" };
+        let gaps = counted(caveats.gaps.len() as u64, "gap");
+        notes
+            .push(format!("{gaps} (input that is not simulated) could hide more violations: {}{more}", ids.join(", ")));
+    }
+    notes
+}

@@ -1,0 +1,68 @@
+//! The parts of a run's text report on injected faults, the capacity used, and the state after a failure.
+
+use crate::report::figures::{clock, count, counted, length};
+use crate::report::safe::padded;
+use crate::report::terminal::page::Page;
+use crate::sim::Outcome;
+use crate::sim::outcome::{FiredFault, NodeCount, Upgrade, UpgradeResult};
+
+/// The maximum number of injected faults that are listed.
+const FAULTS_SHOWN: usize = 4;
+/// The maximum number of lines that describe the final state of the nodes.
+const NODE_LINES: usize = 10;
+/// Width of a node group's name, in columns.
+const GROUP_COLUMNS: usize = 14;
+
+/// Names each injected fault, with its time.
+pub(crate) fn print_faults(page: &mut Page, outcome: &Outcome) {
+    for fault in outcome.faults_fired.iter().take(FAULTS_SHOWN) {
+        page.paragraph(&format!("  fault injected at {}: ", clock(fault.at_s)), &describe(fault));
+    }
+    page.and_more("  ", outcome.faults_fired.len().saturating_sub(FAULTS_SHOWN), " injected faults");
+}
+
+fn describe(fault: &FiredFault) -> String {
+    let times = if fault.times > 1 { format!(", {} in all", counted(fault.times, "time")) } else { String::new() };
+    let late = if fault.during_upgrade { "" } else { " (after the upgrade had ended)" };
+    format!("{}{times}{late}", fault.fault)
+}
+
+/// Prints the maintenance windows and extra capacity used and, if the upgrade did not complete, the state of the nodes.
+pub(crate) fn print_section(page: &mut Page, outcome: &Outcome) {
+    if let Some(windows) = outcome.upgrade.maintenance_windows {
+        page.line(&format!("  maintenance windows used: {}", count(windows)));
+    }
+    if outcome.peak_extra_nodes > 0 || outcome.cost.extra_node_hours > 0.0 {
+        let cost = outcome.extra_cost.map_or(String::new(), |cost| format!(", costing {cost:.2}"));
+        let (peak, hours) = (counted(outcome.peak_extra_nodes, "node"), outcome.cost.extra_node_hours);
+        page.paragraph("  extra capacity used: ", &format!("up to {peak}, {hours:.2} node-hours{cost}"));
+    }
+    if outcome.upgrade.result == UpgradeResult::Completed || outcome.final_nodes.is_empty() {
+        return;
+    }
+    page.heading("FINAL STATE", &rollback_summary(&outcome.upgrade));
+    for nodes in outcome.final_nodes.iter().take(NODE_LINES) {
+        let group = padded(nodes.pool.as_deref().unwrap_or("control plane"), GROUP_COLUMNS);
+        page.paragraph(&format!("  {group}  "), &nodes_text(nodes));
+    }
+    page.and_more("  ", outcome.final_nodes.len().saturating_sub(NODE_LINES), "");
+}
+
+fn rollback_summary(upgrade: &Upgrade) -> String {
+    let began = upgrade.steps.iter().any(|step| step.phase == "rollback");
+    let rollback = match (upgrade.rollback_s, began) {
+        (Some(seconds), _) => format!("rolled back in {}", length(seconds)),
+        (None, true) => "the rollback did not finish".to_owned(),
+        (None, false) => "not rolled back".to_owned(),
+    };
+    match upgrade.outdated_nodes {
+        0 => rollback,
+        outdated => format!("{rollback}; {} not upgraded", counted(outdated, "node")),
+    }
+}
+
+fn nodes_text(nodes: &NodeCount) -> String {
+    let ready = if nodes.ready == nodes.nodes { "all".to_owned() } else { format!("only {}", count(nodes.ready)) };
+    let cordoned = if nodes.cordoned > 0 { format!(", {} cordoned", count(nodes.cordoned)) } else { String::new() };
+    format!("{} on {}, {ready} Ready{cordoned}", counted(nodes.nodes, "node"), nodes.version)
+}

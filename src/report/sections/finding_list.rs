@@ -1,0 +1,148 @@
+//! The findings of a run or of advice for a terminal, worst first. Many findings with one cause and fix form one entry.
+
+use std::collections::BTreeMap;
+
+use crate::report::figures::{count, counted, listed};
+use crate::report::safe::{columns, escaped};
+use crate::report::terminal::page::{Page, Tone};
+use crate::sim::Outcome;
+use crate::sim::findings::{Finding, Severity};
+
+/// Up to this many findings each get an entry of their own, which fills about one screen.
+const SEPARATE_MAX: usize = 6;
+/// Up to this many findings are all listed on a terminal.
+const LISTED_MAX: usize = 60;
+/// The findings that each grouped entry lists if the total exceeds `LISTED_MAX`.
+const MEMBERS_MAX: usize = 5;
+/// The indentation of everything below a finding's label.
+const MARGIN: &str = "        ";
+
+/// How a list of findings is printed.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Listing {
+    /// Whether to give numbers of lost requests. They mislead if the request rate is only assumed.
+    pub(crate) counts_requests: bool,
+    /// Whether to list every finding, however many there are.
+    pub(crate) is_complete: bool,
+}
+
+/// Counts the workloads by their worst finding: `1 workload blocks the upgrade, 2 lose traffic, 9 are safe`. `None` if no
+/// workload has a finding that refutes the upgrade.
+pub(crate) fn workload_tally(outcome: &Outcome) -> Option<String> {
+    let mut worst: BTreeMap<&str, Severity> = BTreeMap::new();
+    for finding in outcome.findings.iter().rev().filter(|finding| !finding.accepted) {
+        worst.extend(finding.workload.as_deref().map(|workload| (workload, finding.severity)));
+    }
+    worst.first_key_value()?;
+    let of = |severities: &[Severity]| worst.values().filter(|severity| severities.contains(severity)).count();
+    let parts = [
+        (of(&[Severity::Blocks]), "blocks the upgrade", "block the upgrade"),
+        (of(&[Severity::Outage, Severity::Errors]), "loses traffic", "lose traffic"),
+        (of(&[Severity::Violation]), "has its PDB violated", "have their PDBs violated"),
+        (outcome.safe_workloads.len(), "is safe", "are safe"),
+    ];
+    let part = |(index, (number, one, many)): (usize, (usize, &str, &str))| {
+        let subject = if index == 0 { counted(number as u64, "workload") } else { count(number as u64) };
+        format!("{subject} {}", if number == 1 { one } else { many })
+    };
+    Some(parts.into_iter().filter(|(number, ..)| *number > 0).enumerate().map(part).collect::<Vec<_>>().join(", "))
+}
+
+/// Prints the findings, which must be sorted worst first.
+pub(crate) fn print_section(page: &mut Page, findings: &[&Finding], listing: Listing) {
+    let mut groups: Vec<Vec<&Finding>> = Vec::new();
+    let mut places = BTreeMap::new();
+    for (index, finding) in findings.iter().enumerate() {
+        let is_separate = findings.len() <= SEPARATE_MAX || finding.workload.is_none();
+        let key = (is_separate.then_some(index), finding.accepted, finding.severity, finding.cause, &finding.fix);
+        let place = *places.entry(key).or_insert(groups.len());
+        groups.resize_with(groups.len().max(place + 1), Vec::new);
+        groups[place].push(finding);
+    }
+    let shown = if listing.is_complete || findings.len() <= LISTED_MAX { usize::MAX } else { MEMBERS_MAX };
+    for group in &groups {
+        match group.as_slice() {
+            [only] => print_finding(page, only, listing),
+            several => print_group(page, several, shown, listing),
+        }
+    }
+    if groups.iter().any(|group| group.len() > shown) {
+        page.paragraph("", "The JSON output (-o json) lists every workload.");
+    }
+}
+
+fn severity_label(finding: &Finding) -> (Tone, &'static str) {
+    match finding.severity {
+        _ if finding.accepted => (Tone::Dim, "KNOWN   "),
+        Severity::Blocks => (Tone::Bad, "BLOCKS  "),
+        Severity::Outage => (Tone::Bad, "OUTAGE  "),
+        Severity::Errors => (Tone::Doubt, "ERRORS  "),
+        Severity::Violation => (Tone::Doubt, "UNSAFE  "),
+    }
+}
+
+fn lost_requests_suffix(finding: &Finding, listing: Listing) -> String {
+    match finding.lost {
+        1.. if listing.counts_requests => format!(" ({} lost)", count(finding.lost)),
+        _ => String::new(),
+    }
+}
+
+fn print_finding(page: &mut Page, finding: &Finding, listing: Listing) {
+    let (tone, label) = severity_label(finding);
+    print_title_with_location(
+        page,
+        (tone, label),
+        &format!("{}{}", finding.title(), lost_requests_suffix(finding, listing)),
+        finding,
+    );
+    if finding.accepted {
+        return page.paragraph(MARGIN, &format!("Accepted as {}, so it does not affect the verdict.", finding.id));
+    }
+    page.paragraph(MARGIN, &finding.description());
+    page.paragraph(MARGIN, &fix_text(&[finding]));
+}
+
+/// `Fix: ...`, with the option that accepts the findings if the fix recommends that.
+fn fix_text(findings: &[&Finding]) -> String {
+    let accept = match findings {
+        [first, ..] if !first.suggests_accepting() => String::new(),
+        [only] => format!(" with --accept {}", only.id),
+        [first, ..] => format!(", as in --accept {}", first.id),
+        [] => String::new(),
+    };
+    format!("Fix: {}{accept}.", findings.first().map_or("", |first| &first.fix))
+}
+
+fn print_group(page: &mut Page, group: &[&Finding], shown: usize, listing: Listing) {
+    let (first, (tone, label)) = (group[0], severity_label(group[0]));
+    let what = if first.accepted { "Their findings are accepted." } else { first.explanation };
+    page.styled_paragraph(tone, label, &format!("{}. {what}", counted(group.len() as u64, "workload")));
+    if !first.accepted {
+        page.paragraph(MARGIN, &fix_text(group));
+    }
+    for finding in group.iter().take(shown) {
+        let title =
+            format!("{}: {}{}", finding.object.qualified(), finding.problem, lost_requests_suffix(finding, listing));
+        print_title_with_location(page, (Tone::Dim, "        - "), &title, finding);
+        if !finding.affects.is_empty() && first.severity == Severity::Outage && shown > MEMBERS_MAX {
+            let named: Vec<&str> = finding.affects.iter().take(MEMBERS_MAX).map(String::as_str).collect();
+            let more = if finding.affects.len() > MEMBERS_MAX { ", among others" } else { "" };
+            page.paragraph("          ", &format!("also affects {}{more}", listed(&named)));
+        }
+    }
+    page.and_more("        - ", group.len().saturating_sub(shown), "");
+}
+
+/// Prints a title with the finding's file location at the right edge, or on the next line if both do not fit.
+fn print_title_with_location(page: &mut Page, (tone, label): (Tone, &str), title: &str, finding: &Finding) {
+    let Some(location) = &finding.location else { return page.styled_paragraph(tone, label, title) };
+    let used = columns(label) + columns(&escaped(title)) + columns(&escaped(location));
+    match page.columns().checked_sub(used).filter(|spare| *spare >= 2) {
+        Some(spare) => page.styled_line(tone, label, &format!("{title}{}{location}", " ".repeat(spare))),
+        None => {
+            page.styled_paragraph(tone, label, title);
+            page.paragraph(&" ".repeat(columns(label)), location);
+        }
+    }
+}

@@ -1,0 +1,57 @@
+//! Suggested next steps after a run. The fixes themselves are part of the run's findings.
+
+use super::{caveats, reasons};
+use crate::sim::Outcome;
+use crate::sim::outcome::{LIMIT, Verdict};
+
+/// The next steps, the most helpful first. Never empty.
+pub(crate) fn hints(outcome: &Outcome) -> Vec<String> {
+    if !outcome.next.is_empty() {
+        return outcome.next.clone();
+    }
+    let caveat = caveats::next_step(&outcome.caveats).filter(|_| reasons::simulated_reasons(outcome).is_empty());
+    vec![caveat.unwrap_or_else(|| hint_for_verdict(outcome)).to_owned()]
+}
+
+fn hint_for_verdict(outcome: &Outcome) -> &'static str {
+    match outcome.verdict {
+        Verdict::Undecided if outcome.reasons.iter().any(|reason| reason.law == LIMIT) => {
+            "Raise the simulation limit named above in [limits], or make the scenario smaller."
+        }
+        Verdict::Undecided => "Change the scenario so that the invariant named above can be checked.",
+        Verdict::Refuted => "Run `rollproof advise` on the same input to test fixes on many seeds.",
+        Verdict::Holds if !outcome.never_struck.is_empty() => {
+            "The run passed, but a fault listed above was never injected. Set its `at` to a time or phase that \
+             occurs in this upgrade, and check that its target exists then."
+        }
+        Verdict::Holds if outcome.requests.sent == 0 => {
+            "The scenario sends no requests, so this run cannot detect request loss. Add traffic under \
+             [app.NAME.traffic.users] with `from` and `rps`."
+        }
+        Verdict::Holds if outcome.etcd.as_ref().is_some_and(|etcd| etcd.min_margin <= 0) => {
+            "The upgrade passed, but at times etcd had no failure tolerance: losing one more member would have \
+             broken quorum. With five members, etcd tolerates a failure while one control-plane node is being \
+             upgraded."
+        }
+        Verdict::Holds => {
+            "The upgrade passed with this seed. Run `rollproof prove` to test many seeds and to inject single faults \
+             throughout the upgrade."
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::report::tests::fixtures;
+
+    #[test]
+    fn refuted_run_suggests_the_advise_command() {
+        assert!(hints(&fixtures::refuted())[0].contains("rollproof advise"));
+    }
+
+    #[test]
+    fn a_run_that_holds_without_etcd_failure_tolerance_says_so() {
+        assert!(hints(&fixtures::holds())[0].contains("no failure tolerance"));
+    }
+}

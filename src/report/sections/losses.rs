@@ -1,0 +1,97 @@
+//! The section of a run's text report on client requests: losses by cause, workload and client group.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use crate::base::ColdSort;
+use crate::report::figures::{count, counted, expected, length};
+use crate::report::safe::padded;
+use crate::report::terminal::page::Page;
+use crate::sim::Outcome;
+use crate::sim::outcome::Share;
+use crate::world::messages::fact::Loss;
+
+/// The maximum number of workloads, and of client groups, that are listed.
+const BREAKDOWN_ROWS_MAX: usize = 5;
+/// Width of the longest bar in the chart of loss causes, in columns.
+const LOSS_BAR_COLUMNS: u64 = 14;
+
+/// Prints the REQUESTS section, or the LOST section if requests were lost or at risk.
+pub(crate) fn print_section(page: &mut Page, outcome: &Outcome) {
+    let requests = &outcome.requests;
+    if requests.lost == 0 && requests.exposed_s <= 0.0 {
+        page.heading(
+            "REQUESTS",
+            &format!("{} sent, none lost, never at risk of dropping requests", count(requests.sent)),
+        );
+        print_latency_and_unfinished(page, outcome);
+        return;
+    }
+    let share = 100.0 * requests.lost as f64 / (requests.sent.max(1)) as f64;
+    page.heading("LOST", &format!("{} of {} ({share:.4}%)", count(requests.lost), counted(requests.sent, "request")));
+    let most = requests.by_cause.values().copied().max().unwrap_or_default().max(1);
+    for (cause, lost) in largest_first(&requests.by_cause) {
+        let cells = (u128::from(lost) * u128::from(LOSS_BAR_COLUMNS)).div_ceil(u128::from(most)) as usize;
+        let bar = "█".repeat(cells);
+        page.line(&format!("  {} {:>11}  {bar:<14}  {}", padded(cause, 15), count(lost), describe_cause(cause)));
+    }
+    let (exposed, outage) = (length(requests.exposed_s), length(requests.longest_outage_s));
+    let average = expected(requests.expected_lost);
+    page.paragraph("  ", &format!("at risk for {exposed}; expected loss {average} requests; longest outage {outage}"));
+    print_breakdown(page, "by workload", &requests.by_app);
+    if requests.by_client.len() > 1 {
+        print_breakdown(page, "by client", &requests.by_client);
+    }
+    print_latency_and_unfinished(page, outcome);
+}
+
+/// Describes a cause of request loss. Returns an empty string for an unknown cause.
+fn describe_cause(cause: &str) -> &'static str {
+    Loss::ALL.into_iter().find(|loss| loss.name() == cause).map_or("", Loss::description)
+}
+
+/// The causes that lost at least one request, sorted by the number lost, highest first.
+fn largest_first(by_cause: &BTreeMap<String, u64>) -> Vec<(&str, u64)> {
+    let mut causes: Vec<(&str, u64)> =
+        by_cause.iter().filter(|&(_, &lost)| lost > 0).map(|(cause, &lost)| (cause.as_str(), lost)).collect();
+    causes.cold_sort_by_key(|&(cause, lost)| (Reverse(lost), cause));
+    causes
+}
+
+/// Prints the workloads or client groups that lost requests or were at risk, those with the most losses first.
+fn print_breakdown(page: &mut Page, head: &str, shares: &BTreeMap<String, Share>) {
+    let mut hit: Vec<(&String, &Share)> =
+        shares.iter().filter(|(_, share)| share.lost > 0 || share.exposed_s > 0.0).collect();
+    hit.cold_sort_by_key(|(name, share)| (Reverse(share.lost), (*name).clone()));
+    for (index, (name, share)) in hit.iter().take(BREAKDOWN_ROWS_MAX).enumerate() {
+        let before = if index == 0 { head } else { "" };
+        let (lost, sent) = (count(share.lost), count(share.sent));
+        page.line(&format!(
+            "  {before:<11}  {} {lost:>9} of {sent:<11} at risk {}",
+            padded(name, 20),
+            length(share.exposed_s)
+        ));
+    }
+    page.and_more("               ", hit.len().saturating_sub(BREAKDOWN_ROWS_MAX), "");
+}
+
+/// Prints the latency percentiles and the number of cancelled and in-flight requests.
+fn print_latency_and_unfinished(page: &mut Page, outcome: &Outcome) {
+    let requests = &outcome.requests;
+    let latency = requests.latency_s;
+    if requests.ok > 0 {
+        page.line(&format!(
+            "  latency: p50 {}, p99 {}, max {}",
+            length(latency.p50),
+            length(latency.p99),
+            length(latency.max)
+        ));
+    }
+    if requests.abandoned > 0 || requests.in_flight > 0 {
+        page.line(&format!(
+            "  cancelled by clients: {}; in flight when the run ended: {}",
+            count(requests.abandoned),
+            count(requests.in_flight)
+        ));
+    }
+}

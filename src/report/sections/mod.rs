@@ -1,0 +1,12 @@
+//! Sections from which the text reports are assembled.
+
+pub(super) mod bars;
+pub(super) mod caveats;
+pub(super) mod end_state;
+pub(super) mod finding_list;
+pub(super) mod hints;
+pub(super) mod losses;
+pub(super) mod reasons;
+pub(super) mod risk_text;
+pub(super) mod synthetic_probes;
+pub(super) mod versions;

@@ -1,0 +1,57 @@
+//! The events that led to a run's worst finding, and the list of violated invariants.
+
+use crate::report::figures::{instant, timed};
+use crate::report::terminal::page::{Page, Tone};
+use crate::sim::Outcome;
+use crate::sim::outcome::Reason;
+
+/// The most violations that are printed.
+const REASONS_MAX: usize = 6;
+/// The events of a long chain that are printed from its start.
+const CHAIN_HEAD: usize = 3;
+/// The events of a long chain that are printed from its end.
+const CHAIN_TAIL: usize = 5;
+
+/// The reasons that the simulation found. Reasons about unsimulated input and assumed values come last, and are shown
+/// under the verdict instead.
+pub(crate) fn simulated_reasons(outcome: &Outcome) -> &[Reason] {
+    &outcome.reasons[..outcome.reasons.partition_point(|reason| !reason.is_caveat())]
+}
+
+/// Prints the causal chain of the worst finding that has one. An outcome of `sim::run` has only its reasons.
+pub(crate) fn print_causal_chain(page: &mut Page, outcome: &Outcome) {
+    let findings = outcome.findings.iter().filter(|finding| !finding.accepted).map(|finding| {
+        let run = if finding.after_unblocking { ", once nothing blocks the drains" } else { "" };
+        (format!("{}{run}", finding.title()), &finding.chain)
+    });
+    let reasons = outcome.reasons.iter().map(|reason| (reason.message.clone(), &reason.cause));
+    let mut chains = findings.chain(reasons.filter(|_| outcome.findings.is_empty()));
+    let Some((title, chain)) = chains.find(|(_, chain)| !chain.is_empty()) else { return };
+    page.blank_line();
+    page.styled_paragraph(Tone::Head, "WHY  ", &title);
+    let left_out = chain.len().saturating_sub(CHAIN_HEAD + CHAIN_TAIL);
+    for (index, line) in chain.iter().enumerate() {
+        match left_out > 1 && (CHAIN_HEAD..CHAIN_HEAD + left_out).contains(&index) {
+            true if index == CHAIN_HEAD => page.and_more("    ", left_out, " events"),
+            true => {}
+            false => page.paragraph(if index == 0 { "    " } else { "  → " }, &timed(line)),
+        }
+    }
+}
+
+/// Prints the violated invariants and the limits that were reached.
+pub(crate) fn print_violations(page: &mut Page, outcome: &Outcome) {
+    let reasons = simulated_reasons(outcome);
+    if !reasons.is_empty() {
+        page.heading("CHECKS", "that did not pass");
+    }
+    for reason in reasons.iter().take(REASONS_MAX) {
+        page.styled_line(Tone::Bad, &format!("  ✗ {}", reason.law), &format!(" at {}", instant(reason.at_s)));
+        page.paragraph("    ", &reason.message);
+    }
+    page.and_more("  ", reasons.len().saturating_sub(REASONS_MAX), "");
+    let is_repeated = |blocker: &&String| reasons.iter().any(|reason| reason.message.contains(*blocker));
+    if let Some(blocker) = outcome.upgrade.blocker.as_ref().filter(|it| !reasons.is_empty() && !is_repeated(it)) {
+        page.paragraph("  blocked by: ", blocker);
+    }
+}

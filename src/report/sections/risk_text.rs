@@ -1,0 +1,212 @@
+//! Text for a proof's verdict at each number of faults, and for its flaws and residual risks (avoidable and unavoidable
+//! harm from faults).
+
+use crate::prove::Proof;
+use crate::prove::levels::Level;
+use crate::prove::risk::{Chance, FailureRate, Fix, Measure, Risk, Trigger};
+use crate::report::figures::{count, counted, length, listed};
+use crate::report::terminal::page::{Page, Tone};
+use crate::sim::outcome::Verdict;
+
+/// The most flaws (avoidable harm from faults) that are described in full. The other flaws get one line each.
+const FLAWS_DESCRIBED: usize = 4;
+/// The most entries in each of the lists of avoidable harm (flaws) and unavoidable harm (residual risks).
+const LISTED_MAX: usize = 12;
+/// The most fault kinds that are named for one flaw (avoidable harm from a fault).
+const KINDS_NAMED: usize = 4;
+/// Probabilities from this value up are printed as percentages, and lower ones as `1 in N`.
+const PERCENTAGE_MIN: f64 = 0.01;
+
+/// The label of the paragraph that gives a workload's file and line.
+pub(crate) const LOCATION: &str = "file";
+
+/// A number of faults as a label.
+pub(crate) fn fault_count_label(number: u32) -> String {
+    if number == 0 { "no fault".to_owned() } else { counted(u64::from(number), "fault") }
+}
+
+/// The summary of the result for one number of faults, with its number of runs.
+pub(crate) fn level_summary(level: &Level) -> String {
+    match level.verdict {
+        Some(_) => format!("{} ({})", level.summary, counted(level.runs, "run")),
+        None => level.summary.clone(),
+    }
+}
+
+/// One line for each number of faults, and a note if not all injection points were simulated.
+pub(crate) fn print_levels(page: &mut Page, proof: &Proof) {
+    for level in &proof.levels {
+        let (tone, sign) = match level.verdict {
+            Some(Verdict::Holds) => (Tone::Good, '✓'),
+            Some(Verdict::Refuted) => (Tone::Bad, '✗'),
+            Some(Verdict::Undecided) => (Tone::Doubt, '?'),
+            None => (Tone::Dim, '-'),
+        };
+        page.styled_line(tone, &format!("  {sign} {:<9} ", fault_count_label(level.faults)), &level_summary(level));
+    }
+    reduction_note(proof).iter().for_each(|note| page.paragraph("  ", note));
+}
+
+/// A note that says how many of the possible fault injections were simulated. `None` if no injection was skipped.
+pub(crate) fn reduction_note(proof: &Proof) -> Option<String> {
+    let first = proof.levels.iter().find(|level| level.reduced)?;
+    let stage = proof.stages.iter().find(|stage| stage.faults == first.faults)?;
+    let (runs, all) = (count(stage.tally.runs), count(stage.placements_before.unwrap_or_default()));
+    let what = if first.faults == 1 { "injection points" } else { "fault pairs" };
+    Some(match proof.scope.every_placement {
+        true => format!("not exhaustive: {runs} of {all} {what} were simulated, at evenly spaced times"),
+        false => format!(
+            "not exhaustive: {runs} of {all} {what} were simulated, representing classes of equivalent ones (--all \
+             simulates more)"
+        ),
+    })
+}
+
+pub(crate) fn print_flaws(page: &mut Page, proof: &Proof) {
+    let flaws = &proof.risks.flaws;
+    if flaws.is_empty() {
+        return;
+    }
+    page.heading("FLAWS", "harm that the plan can avoid");
+    for (index, flaw) in flaws.iter().take(LISTED_MAX).enumerate() {
+        page.styled_line(Tone::Bad, "  ✗ ", &flaw.title);
+        for (label, text) in details(flaw).iter().filter(|_| index < FLAWS_DESCRIBED) {
+            page.paragraph(&format!("    {:<8}", format!("{label}:")), text);
+        }
+    }
+    page.and_more("  ", flaws.len().saturating_sub(LISTED_MAX), " in the JSON result");
+    if proof.risks.residual_risks.is_empty() {
+        failure_rate_note(proof).iter().for_each(|text| page.paragraph("  ", text));
+    }
+}
+
+pub(crate) fn print_residual_risks(page: &mut Page, proof: &Proof) {
+    let risks = &proof.risks.residual_risks;
+    if risks.is_empty() {
+        return;
+    }
+    let effect = if proof.caveats.strict { "--strict rejects them" } else { "they do not refute the plan" };
+    page.heading("RESIDUAL RISKS", &format!("harm that the plan does not cause; {effect}"));
+    for risk in risks.iter().take(LISTED_MAX) {
+        page.styled_line(Tone::Doubt, "  ! ", &risk.title);
+        page.paragraph("    worst:  ", &impact(risk));
+        window_text(risk).iter().for_each(|text| page.paragraph("    window: ", text));
+    }
+    page.and_more("  ", risks.len().saturating_sub(LISTED_MAX), " in the JSON result");
+    page.blank_line();
+    let mut reasons: Vec<&str> = Vec::new();
+    for reason in risks.iter().map(|risk| risk.explanation.as_str()) {
+        if !reasons.contains(&reason) {
+            reasons.push(reason);
+        }
+    }
+    page.paragraph("  ", &reasons.join(" "));
+    failure_rate_note(proof).iter().for_each(|text| page.paragraph("  ", text));
+}
+
+/// The labelled paragraphs that describe a flaw (avoidable harm from a fault).
+pub(crate) fn details(flaw: &Risk) -> Vec<(&'static str, String)> {
+    let kinds: Vec<&str> = flaw.by_fault.iter().take(KINDS_NAMED).map(|trigger| trigger.kind.as_str()).collect();
+    let more = flaw.by_fault.len().checked_sub(KINDS_NAMED + 1).map(|more| format!("{} more", more + 1));
+    let kinds = listed(&kinds.into_iter().chain(more.as_deref()).collect::<Vec<_>>());
+    let all = [
+        (LOCATION, flaw.location.clone().unwrap_or_default()),
+        ("why", flaw.explanation.clone()),
+        ("faults", kinds),
+        ("worst", impact(flaw)),
+        ("window", window_text(flaw).unwrap_or_default()),
+        ("fix", flaw.fix.as_ref().map(fix_text).unwrap_or_default()),
+    ];
+    all.into_iter().filter(|(_, text)| !text.is_empty()).collect()
+}
+
+fn fix_text(fix: &Fix) -> String {
+    format!("{} ({})", fix.description, if fix.tested { "tested" } else { "not confirmed" })
+}
+
+/// Describes the harm in the risk's worst run, and the harm of the same faults without an upgrade.
+pub(crate) fn impact(risk: &Risk) -> String {
+    let worst = &risk.worst;
+    let subject = worst.workload.as_deref().unwrap_or("the cluster");
+    let harm = match worst.measure {
+        Measure::TimeAtRisk => format!("{subject} is at risk of dropping requests for {}", length(worst.harm_s)),
+        Measure::TotalOutage => format!("{subject} has a total outage of {}", length(worst.harm_s)),
+        Measure::Invariant => return worst.message.clone(),
+    };
+    match (worst.control_s, worst.unavoidable_s) {
+        (None, _) => harm,
+        (Some(control), Some(replayed)) if replayed > control => format!(
+            "{harm} ({} without an upgrade, {} with only the unavoidable events)",
+            length(control),
+            length(replayed)
+        ),
+        (Some(control), _) => format!("{harm} ({} without an upgrade)", length(control)),
+    }
+}
+
+/// Describes for how long the upgrade is vulnerable to this risk, and the chance per upgrade, if those were measured.
+pub(crate) fn window_text(risk: &Risk) -> Option<String> {
+    let Trigger { kind, window, .. } = risk.by_fault.first()?;
+    let window = window.as_ref()?;
+    let seconds = match (window.hits, risk.window_s) {
+        (0, None) => format!("under {}", length(window.window_interval_s[1])),
+        (0, Some(seconds)) => format!("at least {}", length(seconds)),
+        _ => format!("about {}", length(window.window_s)),
+    };
+    let kind = if risk.by_fault.len() > 1 { format!(" for {kind}") } else { String::new() };
+    Some(format!("{seconds}{kind}; chance per upgrade {}", chance(risk.chance?)))
+}
+
+/// A chance with its confidence interval, such as `1 in 2,300 (1 in 4,100 to 1 in 1,500)`.
+pub(crate) fn chance(found: Chance) -> String {
+    match found.chance_interval {
+        [0.0, high] => format!("at most {}", odds(high)),
+        [low, high] => format!("{} ({} to {})", odds(found.chance), odds(low), odds(high)),
+    }
+}
+
+/// A probability as `1 in 2,300` or `12%`, with two significant digits.
+pub(crate) fn odds(probability: f64) -> String {
+    if probability >= PERCENTAGE_MIN || probability <= 0.0 {
+        let decimals = usize::from(probability > 0.0 && probability < 0.0995);
+        return format!("{:.decimals$}%", probability * 100.0);
+    }
+    let exact = (1.0 / probability).round() as u64;
+    let unit = 10_u64.pow(exact.ilog10().saturating_sub(1));
+    format!("1 in {}", count(exact.saturating_add(unit / 2) / unit * unit))
+}
+
+/// The failure rate in words.
+pub(crate) fn describe_rate(rate: FailureRate) -> String {
+    const DAY_S: f64 = 86_400.0;
+    match rate {
+        FailureRate::MtbfS(mtbf) => {
+            let mtbf = if mtbf >= 2.0 * DAY_S { format!("{:.0} days", mtbf / DAY_S) } else { length(mtbf) };
+            format!("each kind of fault hits each node or pod once every {mtbf} (--mtbf)")
+        }
+        FailureRate::FaultsPerHour(faults) => format!("the cluster has {faults} faults per hour (--faults-per-hour)"),
+    }
+}
+
+/// A note that defines the reported vulnerable times and gives the failure rate behind the chances. `None` if no chance
+/// was measured.
+pub(crate) fn failure_rate_note(proof: &Proof) -> Option<String> {
+    proof.risks.flaw_total.or(proof.risks.residual_total)?;
+    Some(format!(
+        "A window is the time in which a fault has this effect, summed over its targets. Chances assume that {}, and \
+         have {}% confidence intervals.",
+        describe_rate(proof.risks.failure_rate),
+        proof.scope.confidence * 100.0
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn odds_have_two_significant_digits() {
+        let odds = [0.0, 1.0, 0.123, 0.0123, 0.004_3, 4.27e-7].map(odds);
+        assert_eq!(odds, ["0%", "100%", "12%", "1.2%", "1 in 230", "1 in 2,300,000"]);
+    }
+}

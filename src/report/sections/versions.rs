@@ -1,0 +1,153 @@
+//! The VERSIONS section of a run's text report: when the nodes of each group reached each Kubernetes version.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::base::{CollectMap, Version};
+use crate::observe::trace::Trace;
+use crate::report::figures::{clock, counted};
+use crate::report::finding::versions;
+use crate::report::safe::padded;
+use crate::report::terminal::page::Page;
+use crate::world::ids::NodeId;
+use crate::world::messages::fact::Fact;
+
+/// The maximum number of node groups that are listed.
+const GROUPS_MAX: usize = 8;
+/// The label of the control-plane nodes in the list of node pools.
+const CONTROL_PLANE_LABEL: &str = "control plane";
+
+/// The nodes of a group that registered with one version, and the times of the first and last registration, in seconds.
+#[derive(Clone, Debug, PartialEq)]
+struct Registrations {
+    first: f64,
+    last: f64,
+    nodes: BTreeSet<NodeId>,
+}
+
+/// Node registrations by node group and Kubernetes version.
+type RegistrationsByGroup = BTreeMap<String, BTreeMap<Version, Registrations>>;
+
+fn registrations_by_group(trace: &Trace) -> RegistrationsByGroup {
+    let mut walks = RegistrationsByGroup::new();
+    for record in &trace.records {
+        let Fact::NodeRegistered { node, version } = record.fact else { continue };
+        let Some(group) = group_of(trace, node) else { continue };
+        let at = record.at.secs_f64();
+        let new = Registrations { first: at, last: at, nodes: BTreeSet::new() };
+        let arrivals = walks.entry(group.to_owned()).or_default().entry(version).or_insert(new);
+        arrivals.last = at;
+        arrivals.nodes.insert(node);
+    }
+    walks
+}
+
+/// The name of a node's pool, or [`CONTROL_PLANE_LABEL`] for a control-plane node.
+fn group_of(trace: &Trace, node: NodeId) -> Option<&str> {
+    match trace.names.master_of.get(node).copied().flatten() {
+        Some(_) => Some(CONTROL_PLANE_LABEL),
+        None => trace.names.nodes.get(node).map(|name| pool_of(name)),
+    }
+}
+
+/// The version of each node that is running and registered at the end of the run. Nodes that exist from the start
+/// have version `initial` until they register again.
+fn final_versions(trace: &Trace, initial: Version) -> BTreeMap<NodeId, Version> {
+    let mut registered: BTreeMap<NodeId, Version> = trace.names.nodes.ids().map(|node| (node, initial)).collect_map();
+    let mut off: BTreeSet<NodeId> = BTreeSet::new();
+    for record in &trace.records {
+        match record.fact {
+            Fact::MachineLaunched { node } | Fact::NodeDeleted { node } => _ = registered.remove(&node),
+            Fact::NodeRegistered { node, version } => _ = registered.insert(node, version),
+            Fact::MachineOff { node } => _ = off.insert(node),
+            Fact::MachineUp { node } => _ = off.remove(&node),
+            _ => {}
+        }
+    }
+    registered.retain(|node, _| !off.contains(node));
+    registered
+}
+
+/// How many nodes reached a version, and when. `behind` is the number of other nodes still on an older version.
+fn progress_text(version: Version, arrivals: &Registrations, behind: usize) -> String {
+    let reached = arrivals.nodes.len();
+    let all = counted((reached + behind) as u64, "node");
+    let nodes = if behind == 0 { all } else { format!("{reached} of {all}") };
+    let (first, last) = (clock(arrivals.first), clock(arrivals.last));
+    match reached == 1 || first == last {
+        true => format!("{nodes} reached {version} at {first}"),
+        false => format!("{nodes} reached {version} between {first} and {last}"),
+    }
+}
+
+/// The node pool's name from a node's name: `workers-2.1` belongs to `workers`.
+pub(crate) fn pool_of(label: &str) -> &str {
+    let digits = |c: char| c.is_ascii_digit();
+    let place = label.rsplit_once('.').filter(|(_, count)| count.chars().all(digits)).map_or(label, |(place, _)| place);
+    place.rsplit_once('-').map_or(place, |(pool, _)| pool)
+}
+
+/// Prints the VERSIONS section, unless all nodes ran the same version throughout.
+pub(crate) fn print_section(page: &mut Page, trace: &Trace) {
+    let Some((from, to)) = versions(trace).filter(|(from, to)| from != to) else { return };
+    let (walks, at_end) = (registrations_by_group(trace), final_versions(trace, from));
+    page.heading("VERSIONS", &format!("upgrading from {from}"));
+    let masters_first = walks
+        .iter()
+        .filter(|(name, _)| *name == CONTROL_PLANE_LABEL)
+        .chain(walks.iter().filter(|(name, _)| *name != CONTROL_PLANE_LABEL));
+    for (name, arrivals) in masters_first.take(GROUPS_MAX) {
+        let told = |(version, arrivals): (&Version, &Registrations)| {
+            let older = at_end.iter().filter(|(node, own)| **own < *version && !arrivals.nodes.contains(*node));
+            let behind = older.filter(|(node, _)| group_of(trace, **node) == Some(name.as_str())).count();
+            progress_text(*version, arrivals, behind)
+        };
+        // Nodes that register again with the old version are not progress.
+        let steps: Vec<String> = arrivals.iter().filter(|(version, _)| **version > from).map(told).collect();
+        let steps = if steps.is_empty() { format!("no node reached {to}") } else { steps.join("; ") };
+        page.paragraph(&format!("  {}  ", padded(name, 14)), &steps);
+    }
+    page.and_more("  ", walks.len().saturating_sub(GROUPS_MAX), " node pools");
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::report::tests::fixtures;
+
+    #[test]
+    fn reports_when_each_node_group_reached_the_new_version() {
+        let mut page = Page::new(false);
+        print_section(&mut page, &fixtures::small_trace());
+        let text = page.finish();
+        assert!(
+            text.starts_with("\nVERSIONS  upgrading from 1.14.10\n  control plane   3 nodes reached 1.15.7 "),
+            "{text}"
+        );
+        assert!(text.contains("\n  nodes           3 nodes reached 1.15.7 between "), "{text}");
+    }
+
+    #[test]
+    fn a_stalled_upgrade_counts_the_nodes_that_kept_the_old_version() {
+        let stopped_at = |seconds: f64| {
+            let mut trace = fixtures::small_trace();
+            trace.records.retain(|record| record.at.secs_f64() < seconds);
+            // A replacement that was never launched is not in the trace of a real run.
+            let launched = trace.records.iter().filter(|record| matches!(record.fact, Fact::MachineLaunched { .. }));
+            let nodes = 6 + launched.count();
+            trace.names.nodes = trace.names.nodes.iter().take(nodes).cloned().collect();
+            let mut page = Page::new(false);
+            print_section(&mut page, &trace);
+            page.finish()
+        };
+        let text = stopped_at(1560.0);
+        assert!(text.contains("  control plane   3 nodes reached 1.15.7 between 3:25 and 13:27\n"), "{text}");
+        assert!(text.contains("  nodes           2 of 3 nodes reached 1.15.7 between 19:39 and 24:52\n"), "{text}");
+        let text = stopped_at(1247.0);
+        assert!(text.contains("  nodes           1 of 3 nodes reached 1.15.7 at 19:39\n"), "{text}");
+    }
+
+    #[test]
+    fn pool_name_is_derived_from_the_node_name() {
+        assert_eq!(["workers-2.1", "workers-2", "a-b-10", "x"].map(pool_of), ["workers", "workers", "a-b", "x"]);
+    }
+}

@@ -1,0 +1,162 @@
+//! Terminal report of `advise`: the verdict with the changes, the changes by workload, and the remaining problems.
+
+use super::command;
+use super::page::{DEFAULT_COLUMNS, Page, Tone, clamp_width};
+use super::text::Style;
+use crate::base::words::abbreviated_list;
+use crate::prove::advise::{Advice, Came, Needed};
+use crate::report::figures::{about, count, counted, length};
+use crate::report::safe;
+use crate::report::sections::caveats;
+use crate::report::sections::finding_list::{self, Listing};
+use crate::sim::findings::{Finding, ObjectName};
+use crate::sim::outcome::{LIMIT, Verdict};
+
+/// The most workloads that a sentence names.
+const NAMED_WORKLOADS_MAX: usize = 8;
+const LISTING: Listing = Listing { counts_requests: false, is_complete: false };
+
+/// Renders the advice for a terminal that is 80 columns wide.
+pub fn render(advice: &Advice, style: &Style) -> String {
+    render_within(advice, style, DEFAULT_COLUMNS)
+}
+
+/// [`render`] for a terminal that is `columns` wide.
+pub fn render_within(advice: &Advice, style: &Style, columns: usize) -> String {
+    let mut page = Page::with_width(clamp_width(columns), style.color);
+    print_verdict(&mut page, advice);
+    let (slow, usual): (Vec<_>, Vec<_>) = advice.fixes.iter().partition(|fix| fix.only_with_slow_start);
+    for (about, fixes) in [
+        ("problems that these changes address", usual),
+        ("problems only if pods start slowly or exit on SIGTERM", slow),
+    ] {
+        if !fixes.is_empty() {
+            page.heading("CHANGE", about);
+            finding_list::print_section(&mut page, &fixes.iter().map(|fix| &fix.finding).collect::<Vec<_>>(), LISTING);
+        }
+    }
+    print_remaining_problems(&mut page, advice);
+    print_application_changes(&mut page, &advice.application_changes);
+    print_change_effects(&mut page, &advice.changes);
+    if caveats::has_lines(&advice.caveats, &advice.existing_problems, advice.verdict) {
+        page.blank_line();
+        caveats::print_section(&mut page, &advice.caveats, &advice.existing_problems, advice.verdict);
+    }
+    if !style.command.is_empty() {
+        page.blank_line();
+        page.verbatim(&command::quoted_lines("reproduce:", &style.command));
+    }
+    page.finish()
+}
+
+fn print_verdict(page: &mut Page, advice: &Advice) {
+    let with_changes = match advice.changes.len() {
+        0 => "without changes".to_owned(),
+        count => format!("with {}", counted(count as u64, "change")),
+    };
+    let remaining = counted(advice.findings.len() as u64, "problem");
+    let (tone, head) = match (advice.verdict, advice.changes.is_empty()) {
+        (Verdict::Holds, _) => (Tone::Good, format!("✓ HOLDS {with_changes}: ")),
+        (Verdict::Undecided, _) => (Tone::Doubt, format!("? UNDECIDED {with_changes}: ")),
+        (Verdict::Refuted, true) => (Tone::Bad, format!("✗ NO FIX FOUND for {remaining}: ")),
+        (Verdict::Refuted, false) => (Tone::Bad, format!("✗ REFUTED {with_changes}, {remaining} left: ")),
+    };
+    page.styled_line(tone, &head, &format!("{}, {}", advice.scenario.name, advice.strategy));
+    if let Some(objection) = advice.caveats.objection().filter(|_| advice.verdict == Verdict::Undecided) {
+        page.paragraph("  ", &objection);
+    }
+    page.paragraph("  before: ", &results_text(&advice.before));
+    if !advice.changes.is_empty() {
+        page.paragraph("  after:  ", &results_text(&advice.after));
+    }
+    if !advice.changes.is_empty() && !advice.findings.is_empty() {
+        page.paragraph("          ", "nothing fails except what is listed under REMAINS");
+    }
+    if advice.slow_start.seeds > 0 && advice.after.failing == 0 {
+        page.paragraph("  if pods take up to 60 s to start: ", &failed_seeds_text(&advice.slow_start));
+    }
+    if let Some(found) = &advice.with_faults {
+        let [before, after] = [&found.flaws_before, &found.flaws].map(|flaws| counted(flaws.len() as u64, "flaw"));
+        let (residual, runs) =
+            (counted(found.residual_risks.len() as u64, "residual risk"), counted(found.runs, "run"));
+        page.paragraph("  with 1 fault: ", &format!("{before} before; {after} and {residual} after ({runs})"));
+    }
+    if advice.out_of_time {
+        page.paragraph("  ", "The time budget ran out, so this is the best result that was simulated until then.");
+    }
+}
+
+fn failed_seeds_text(came: &Came) -> String {
+    format!("{} of {} failed", count(came.failing), counted(came.seeds, "seed"))
+}
+
+fn results_text(came: &Came) -> String {
+    let at_risk = match came.exposed_s > 0.0 {
+        true => format!("requests at risk for up to {}", length(came.exposed_s)),
+        false => "no requests lost".to_owned(),
+    };
+    format!("{}, {at_risk}; the upgrade takes up to {}", failed_seeds_text(came), about(came.seconds))
+}
+
+fn print_remaining_problems(page: &mut Page, advice: &Advice) {
+    if !advice.remains.is_empty() {
+        page.heading("REMAINS", "problems that no tested change fixes");
+    }
+    finding_list::print_section(page, &advice.findings.iter().collect::<Vec<&Finding>>(), LISTING);
+    for limit in advice.remains.iter().filter(|remains| remains.of == LIMIT) {
+        page.paragraph("  ", &limit.why);
+    }
+}
+
+fn print_application_changes(page: &mut Page, workloads: &[ObjectName]) {
+    if workloads.is_empty() {
+        return;
+    }
+    let names: Vec<String> = workloads.iter().map(ObjectName::qualified).collect();
+    page.heading("APPLICATION", "what manifests cannot fix");
+    page.paragraph(
+        "  ",
+        &format!(
+            "Clients that reuse connections can still lose requests to {}, unless the server shuts down gracefully. \
+             On SIGTERM it must finish in-flight requests, and send Connection: close or GOAWAY before it closes a \
+             keep-alive connection.",
+            abbreviated_list(&names, NAMED_WORKLOADS_MAX, "more workload")
+        ),
+    );
+}
+
+/// The key below a workload's table, or the full path of any other key.
+fn short_key(change: &Needed) -> &str {
+    let within = change.path.strip_prefix("app.").and_then(|rest| rest.strip_prefix(&change.of)?.strip_prefix('.'));
+    within.unwrap_or(&change.path)
+}
+
+/// Prints the effect and the cost of each changed scenario key, once per key.
+fn print_change_effects(page: &mut Page, changes: &[Needed]) {
+    if !changes.is_empty() {
+        page.heading("EFFECT", "what each scenario key does and costs");
+    }
+    let mut shown: Vec<&str> = Vec::new();
+    for change in changes {
+        if !shown.contains(&short_key(change)) {
+            shown.push(short_key(change));
+            page.paragraph("  ", &format!("{}: {}. Cost: {}.", short_key(change), change.about, change.cost));
+        }
+    }
+}
+
+/// Summarizes the advice for one seed: a line for each problem and its fix, then the result with the changes applied.
+pub fn next(advice: &Advice) -> Vec<String> {
+    /// The most problems that get a line.
+    const LINES_MAX: usize = 3;
+    let fixes = advice.fixes.iter().map(|fix| &fix.finding).chain(&advice.findings);
+    let mut lines: Vec<String> = fixes.take(LINES_MAX).map(|it| format!("{}. Fix: {}.", it.title(), it.fix)).collect();
+    let result = if advice.holds() { "holds" } else { "still fails" };
+    if !advice.changes.is_empty() {
+        lines.push(format!(
+            "With {}, the same seed {result}. Run `rollproof advise` to see them all and test more seeds.",
+            counted(advice.changes.len() as u64, "change")
+        ));
+    }
+    lines.into_iter().map(|line| safe::escaped(&line).into_owned()).collect()
+}

@@ -1,0 +1,87 @@
+//! Quotes and wraps a command line so that a POSIX shell parses it back into the same words.
+
+use crate::config::escape::shell_quote;
+use crate::report::safe::{columns, escaped};
+
+/// The longest piece of a word on one line. With quotes, indentation and backslash, the line stays below 80 columns.
+const PIECE_COLUMNS_MAX: usize = 64;
+
+/// The maximum width of a line, excluding its trailing backslash.
+const LINE_COLUMNS_MAX: usize = 78;
+
+/// Formats `label` and the words, quoted for a POSIX shell, as backslash-continued lines of at most 80 columns. Control
+/// characters are escaped, so a word that contains one does not round-trip.
+pub(crate) fn quoted_lines(label: &str, words: &[String]) -> Vec<String> {
+    let mut lines = Vec::new();
+    let mut line = label.to_owned();
+    for word in words {
+        for (index, piece) in quoted_pieces(word).into_iter().enumerate() {
+            let gap = if index == 0 { " " } else { "" };
+            if columns(&line) + gap.len() + columns(&piece) > LINE_COLUMNS_MAX {
+                lines.push(format!("{line}{gap}\\"));
+                line = String::new();
+                line.push_str(&piece);
+            } else {
+                line.push_str(gap);
+                line.push_str(&piece);
+            }
+        }
+    }
+    lines.push(line);
+    lines
+}
+
+/// Joins the shell-quoted words on one line.
+pub(crate) fn quoted_line(words: &[String]) -> String {
+    words.iter().map(|word| quoted_pieces(word).concat()).collect::<Vec<String>>().join(" ")
+}
+
+/// Splits a word into quoted pieces that a shell concatenates back into the word.
+fn quoted_pieces(word: &str) -> Vec<String> {
+    let safe = escaped(word);
+    let mut pieces = Vec::new();
+    let mut piece = String::new();
+    for c in safe.chars() {
+        if columns(&piece) + 2 > PIECE_COLUMNS_MAX {
+            pieces.push(shell_quote(&std::mem::take(&mut piece)));
+        }
+        // Escaping a single quote inside a quoted piece takes four columns, so it gets its own piece.
+        if c == '\'' {
+            if !piece.is_empty() {
+                pieces.push(shell_quote(&std::mem::take(&mut piece)));
+            }
+            pieces.push("\\'".to_owned());
+            continue;
+        }
+        piece.push(c);
+    }
+    if !piece.is_empty() || pieces.is_empty() {
+        pieces.push(shell_quote(&piece));
+    }
+    pieces
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn words(words: &[&str]) -> Vec<String> {
+        words.iter().map(|&word| word.to_owned()).collect()
+    }
+
+    #[test]
+    fn plain_words_stay_plain_and_others_are_quoted() {
+        let told = quoted_lines("reproduce:", &words(&["rollproof", "run", "my plan.toml", "--set", "a.b=\"it's\""]));
+        assert_eq!(told, ["reproduce: rollproof run 'my plan.toml' --set 'a.b=\"it'\\''s\"'"]);
+    }
+
+    #[test]
+    #[cfg(unix)]
+    fn long_wrapped_words_round_trip_through_a_shell() {
+        let long = format!("{}'{}", "a b".repeat(60), "$x".repeat(50));
+        let told = quoted_lines("printf '%s|'", &words(&[&long, "", "b"])).join("\n");
+        assert!(told.lines().all(|line| columns(line) <= 80), "{told}");
+        let out = std::process::Command::new("sh").arg("-c").arg(&told).output().expect("there is a shell");
+        assert_eq!(String::from_utf8_lossy(&out.stdout), format!("{long}||b|"));
+    }
+}

@@ -1,0 +1,107 @@
+//! Terminal report of `compare`: the recommendation, tables of metrics, and an explanation for each variant.
+
+use super::command;
+use super::page::{DEFAULT_COLUMNS, Page, Tone, clamp_width};
+use crate::prove::compare::Comparison;
+use crate::report::comparison::compare_content::{self as content, Table, VariantStatus};
+use crate::report::comparison::winner;
+use crate::report::safe::{self, padded};
+use crate::report::sections::caveats;
+use crate::sim::outcome::Verdict;
+
+/// The spaces before a table and between its columns.
+const GAP: usize = 2;
+
+/// Renders the report in lines of at most 80 columns.
+pub fn render(found: &Comparison, color: bool) -> String {
+    within(found, DEFAULT_COLUMNS, color)
+}
+
+/// Renders the report for a terminal that is `columns` wide. Pass 0 if the width is unknown.
+pub fn within(found: &Comparison, columns: usize, color: bool) -> String {
+    let columns = if columns == 0 { DEFAULT_COLUMNS } else { columns.max(clamp_width(columns)) };
+    let mut page = Page::with_width(columns, color);
+    print_recommendation(&mut page, found);
+    let tables = [
+        content::results_table(found),
+        content::risks(found),
+        content::costs_table(found),
+        content::safety_margins_table(found),
+        content::paired_table(found),
+    ];
+    let figures = tables.iter().map(|table| column_widths(table).iter().sum::<usize>()).max().unwrap_or_default();
+    let mut names: Vec<String> = found.rows.iter().map(|row| safe::escaped(&row.label).into_owned()).collect();
+    // Names are never truncated: if a name does not fit beside the metrics, the tables refer to a numbered list.
+    if names.iter().any(|name| GAP + safe::columns(name) + figures > columns) {
+        names = (1..=names.len()).map(|rank| format!("#{rank}")).collect();
+        print_ranking(&mut page, found, &names);
+    }
+    for table in tables.iter().filter(|table| !table.columns.is_empty()) {
+        print_table(&mut page, table, &names);
+    }
+    page.heading("WHY", "");
+    for row in &found.rows {
+        page.styled_line(Tone::Head, &format!("  {}", row.name), "");
+        for line in content::details(row, found.seeds) {
+            page.paragraph(if line.starts_with(' ') { "      " } else { "    " }, &line);
+        }
+    }
+    print_assumptions(&mut page, found);
+    if !found.command.is_empty() {
+        page.blank_line();
+        page.verbatim(&command::quoted_lines("reproduce:", &found.command));
+    }
+    page.finish()
+}
+
+fn print_recommendation(page: &mut Page, found: &Comparison) {
+    if found.verdict() == Verdict::Undecided {
+        page.styled_line(Tone::Doubt, "? UNDECIDED: ", content::UNDECIDED_WARNING);
+    }
+    page.styled_line(Tone::Head, &format!("{}: ", found.scenario.name), &winner::headline(found));
+    winner::reasons(found).iter().for_each(|sentence| page.paragraph("  ", sentence));
+    winner::cautions(found).iter().for_each(|sentence| page.paragraph("  ! ", sentence));
+    caveats::print_section(page, &found.caveats, &found.existing_problems, found.verdict());
+}
+
+fn print_ranking(page: &mut Page, found: &Comparison, numbers: &[String]) {
+    page.heading("RANKING", "");
+    let width = numbers.last().map_or(0, String::len);
+    for (index, (row, number)) in found.rows.iter().zip(numbers).enumerate() {
+        let status = VariantStatus::of(found, index).describe(row);
+        page.paragraph(&format!("  {number:<width$}  "), &format!("{} ({status})", row.label));
+    }
+}
+
+fn column_widths(table: &Table) -> Vec<usize> {
+    let widest = |column: &content::Column| column.cells.iter().map(String::len).fold(column.short.len(), usize::max);
+    table.columns.iter().map(|column| widest(column) + GAP).collect()
+}
+
+fn print_table(page: &mut Page, table: &Table, names: &[String]) {
+    let (widths, name_width) =
+        (column_widths(table), names.iter().map(|name| safe::columns(name)).max().unwrap_or_default());
+    let line = |name: &str, cells: &[&str]| {
+        let cells: String = cells.iter().zip(&widths).map(|(cell, width)| format!("{cell:>width$}")).collect();
+        format!("  {}{cells}", padded(name, name_width))
+    };
+    page.heading(&table.title.to_uppercase(), "");
+    page.styled_line(Tone::Dim, &line("", &table.columns.iter().map(|column| column.short).collect::<Vec<_>>()), "");
+    table.rows().for_each(|(index, cells)| page.line(&line(&names[index], &cells)));
+    page.paragraph("  ", &table.legend(|column| column.short));
+}
+
+fn print_assumptions(page: &mut Page, found: &Comparison) {
+    if !found.differences.is_empty() {
+        page.heading("DIFFERENCES", "that you did not choose");
+    }
+    for difference in &found.differences {
+        page.line(&format!("  {}", difference.key));
+        page.paragraph("    ", &difference.message);
+    }
+    page.heading("ASSUMPTIONS", "");
+    page.paragraph("  ", &content::method_text(found));
+    for (label, text) in content::assumptions(found) {
+        page.paragraph(&format!("  {}: ", label.to_lowercase()), &text);
+    }
+}

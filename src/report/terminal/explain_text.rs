@@ -1,0 +1,40 @@
+//! Terminal report of `explain`: causal chains, with each effect below its cause and the source of the modelled
+//! behaviour.
+
+use super::look::Look;
+use super::page::{Page, Tone};
+use crate::prove::explain::Step;
+use crate::report::figures::timed;
+use crate::sim::Outcome;
+use crate::sim::outcome::Reason;
+
+/// Renders the causal chains at the width that `look` gives. Every line ends with a newline.
+pub fn render(outcome: &Outcome, chains: &[(Reason, Vec<Step>)], look: impl Into<Look>) -> String {
+    let mut page = Page::new(look);
+    let about = format!("{}, {}, seed {}", outcome.scenario.name, outcome.strategy, outcome.seed);
+    if chains.is_empty() {
+        page.styled_line(Tone::Good, "nothing to explain: ", &format!("no invariant was violated ({about})"));
+    }
+    let findings: Vec<_> = outcome.findings.iter().filter(|finding| !finding.chain.is_empty()).collect();
+    for finding in findings.iter().filter(|finding| finding.workload.is_some() && !chains.is_empty()) {
+        page.styled_paragraph(Tone::Bad, &format!("{}: ", finding.severity.name()), &finding.title());
+        page.paragraph("  ", &finding.description());
+        finding.chain.iter().for_each(|line| page.paragraph("    ", &timed(line)));
+        page.blank_line();
+    }
+    for (index, (reason, steps)) in chains.iter().enumerate() {
+        if index > 0 {
+            page.blank_line();
+        }
+        page.styled_line(Tone::Bad, &format!("{}: ", reason.law), "");
+        page.paragraph("  ", &format!("{} ({about})", reason.message));
+        for step in steps {
+            let margin = "  ".repeat(step.depth + 1);
+            page.paragraph(&margin, &timed(&step.text));
+            if let Some(reference) = step.reference {
+                page.styled_line(Tone::Dim, &format!("{margin}    [{reference}]"), "");
+            }
+        }
+    }
+    page.finish()
+}

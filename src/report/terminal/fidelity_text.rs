@@ -1,0 +1,286 @@
+//! Terminal report that compares the simulation with measurements from real clusters: the verdict, then a table for
+//! each experiment configuration.
+
+use std::collections::BTreeMap;
+
+use super::look::Look;
+use super::page::{DEFAULT_COLUMNS, Page, Tone};
+use crate::base::ColdSort;
+use crate::fidelity::report::{Coverage, Family, Fidelity, Figure, PublicCase, Setting, Totals, Verdict};
+use crate::fidelity::row::{Aspect, Unit};
+use crate::report::figures::counted;
+use crate::report::safe::{columns, padded};
+
+/// Column widths of a metric's name, measured values, simulated median and simulated range.
+const NAME_COLUMNS: usize = 29;
+const MEASURED_COLUMNS: usize = 14;
+const MEDIAN_COLUMNS: usize = 6;
+const RANGE_COLUMNS: usize = 15;
+
+/// Renders the report at the width that `look` gives. Every line ends with a newline.
+pub fn render(fidelity: &Fidelity, look: impl Into<Look>) -> String {
+    let mut page = Page::new(look);
+    print_verdict(&mut page, fidelity);
+    for family in &fidelity.families {
+        print_experiment(&mut page, family);
+    }
+    print_public_cases(&mut page, &fidelity.public_cases);
+    print_coverage(&mut page, &fidelity.coverage);
+    print_fit_by_cluster(&mut page, &fidelity.families);
+    print_totals(&mut page, fidelity);
+    page.finish()
+}
+
+fn print_verdict(page: &mut Page, fidelity: &Fidelity) {
+    let rows = &fidelity.rows;
+    if fidelity.fits {
+        let all = match rows.judged {
+            1 => "the simulation matches the one measured metric that was compared".to_owned(),
+            rows => format!("the simulation matches the measurements for all {} compared", counted(rows, "metric")),
+        };
+        page.styled_line(Tone::Good, "✓ FITS: ", &all);
+    } else if rows.judged == 0 {
+        page.styled_line(Tone::Doubt, "? UNDECIDED: ", "no measurements could be compared with the simulation");
+    } else {
+        let failing = rows.off + rows.too_wide;
+        let told = format!(
+            "the simulation differs from the measurements for {failing} of {} compared",
+            counted(rows.judged, "metric")
+        );
+        page.styled_line(Tone::Bad, "✗ DOES NOT FIT: ", &told);
+    }
+    if let Some(first) = &fidelity.first {
+        page.paragraph("  first mismatch: ", first);
+    }
+    let settings: usize = fidelity.families.iter().map(|family| family.settings.len()).sum();
+    let (settings, seeds) = (counted(settings as u64, "configuration"), counted(fidelity.seeds, "seed"));
+    page.paragraph("  ", &format!("{settings}, {seeds} each, model version {}", fidelity.model_version));
+}
+
+fn print_experiment(page: &mut Page, family: &Family) {
+    page.heading(&family.name.to_uppercase(), family.about);
+    for setting in &family.settings {
+        print_table(page, setting);
+    }
+}
+
+fn print_table(page: &mut Page, setting: &Setting) {
+    page.blank_line();
+    page.paragraph("  ", &setting.params);
+    let judged = setting.repetitions.iter().filter(|repetition| repetition.judged).count();
+    let all = counted(setting.repetitions.len() as u64, "repetition");
+    let busy =
+        if judged == setting.repetitions.len() { "" } else { "; the others were excluded because the host was busy" };
+    page.styled_line(Tone::Dim, &format!("  {all}, {judged} compared{busy}"), "");
+    let head = ["metric", "measured", "median", "p5 to p95", "p"];
+    print_row(page, Some(Tone::Dim), head.map(str::to_owned), "");
+    for row in &setting.rows {
+        let tone = match row.verdict {
+            Verdict::Off | Verdict::TooWide => Some(Tone::Bad),
+            Verdict::Fits | Verdict::NotJudged | Verdict::Fitted => None,
+        };
+        let cells = [
+            row.name.clone(),
+            measured_text(row),
+            format_value(row.median, row.unit),
+            simulated_range(row),
+            p_value(row),
+        ];
+        print_row(page, tone, cells, verdict_label(row.verdict));
+    }
+}
+
+/// Prints a table row. In a narrow terminal, the metric's name gets its own line.
+fn print_row(page: &mut Page, tone: Option<Tone>, [name, measured, median, range, p]: [String; 5], verdict: &str) {
+    let right = |text: &str, room: usize| format!("{}{text}", " ".repeat(room.saturating_sub(columns(text))));
+    let end = if p.is_empty() { verdict.to_owned() } else { format!("{} {verdict}", right(&p, 5)) };
+    let (measured, median, range) =
+        (right(&measured, MEASURED_COLUMNS), right(&median, MEDIAN_COLUMNS), right(&range, RANGE_COLUMNS));
+    let cells = format!("{measured} {median} {range} {end}");
+    let lines = match page.columns() < DEFAULT_COLUMNS {
+        true => vec![format!("  {name}"), format!("    {cells}")],
+        false => vec![format!("  {} {cells}", padded(&name, NAME_COLUMNS))],
+    };
+    for line in lines {
+        match tone {
+            Some(tone) => page.styled_line(tone, &line, ""),
+            None => page.line(&line),
+        }
+    }
+}
+
+const fn verdict_label(verdict: Verdict) -> &'static str {
+    match verdict {
+        Verdict::Fits => "fits",
+        Verdict::Off => "OFF",
+        Verdict::TooWide => "WIDE",
+        Verdict::NotJudged => "excluded",
+        Verdict::Fitted => "calibrated",
+    }
+}
+
+/// Formats the measured values that were compared (all values if none was): as a list, or as a range if that is too
+/// wide.
+fn measured_text(row: &Figure) -> String {
+    let judged = row.measured.iter().zip(&row.judged).filter(|(_, judged)| **judged).map(|(value, _)| *value);
+    let mut values: Vec<Option<f64>> = judged.collect();
+    if values.is_empty() {
+        values.clone_from(&row.measured);
+    }
+    // Events that never occurred sort last, as in the statistical test.
+    values.cold_sort_by(|one, other| one.unwrap_or(f64::INFINITY).total_cmp(&other.unwrap_or(f64::INFINITY)));
+    let each: Vec<String> = values.iter().map(|value| format_value(*value, row.unit)).collect();
+    let list = each.join(" ");
+    match (each.first(), each.last()) {
+        (Some(_), Some(_)) if columns(&list) <= MEASURED_COLUMNS => list,
+        (Some(first), Some(last)) if first == last => format!("all {first}"),
+        (Some(first), Some(last)) => format_range(first, last, MEASURED_COLUMNS),
+        (None, _) | (_, None) => String::new(),
+    }
+}
+
+/// Formats `from .. to`, without the spaces if it would be wider than `room` columns.
+fn format_range(from: &str, to: &str, room: usize) -> String {
+    let wide = format!("{from} .. {to}");
+    if columns(&wide) <= room { wide } else { format!("{from}..{to}") }
+}
+
+fn simulated_range(row: &Figure) -> String {
+    match (row.low, row.high) {
+        (Some(low), Some(high)) => {
+            format_range(&format_value(Some(low), row.unit), &format_value(Some(high), row.unit), RANGE_COLUMNS)
+        }
+        (None, _) | (_, None) => String::new(),
+    }
+}
+
+/// Formats a count or a time in seconds in at most seven columns.
+fn format_value(value: Option<f64>, unit: Unit) -> String {
+    let Some(value) = value else { return "never".to_owned() };
+    let size = value.abs();
+    match unit {
+        Unit::Count if value.fract() == 0.0 || size >= 1000.0 => format!("{value:.0}"),
+        Unit::Count => format!("{value:.1}"),
+        Unit::Seconds if size < 0.9995 => format!("{value:.3}"),
+        Unit::Seconds if size < 9.995 => format!("{value:.2}"),
+        Unit::Seconds if size < 999.95 => format!("{value:.1}"),
+        Unit::Seconds => format!("{value:.0}"),
+    }
+}
+
+fn p_value(row: &Figure) -> String {
+    match (row.verdict, row.p) {
+        (Verdict::NotJudged | Verdict::Fitted, _) | (_, None) => String::new(),
+        (_, Some(p)) => format_p_value(p),
+    }
+}
+
+/// Formats a p-value in at most five columns.
+fn format_p_value(p: f64) -> String {
+    match p {
+        p if p >= 0.0095 => format!("{p:.2}"),
+        p if p >= 0.00095 => format!("{p:.3}"),
+        p => format!("{p:.0e}"),
+    }
+}
+
+fn print_public_cases(page: &mut Page, cases: &[PublicCase]) {
+    if cases.is_empty() {
+        return;
+    }
+    let failing = cases.iter().filter(|case| !case.fits).count();
+    page.heading("PUBLIC CASES", &format!("{} of {} match the simulation", cases.len() - failing, cases.len()));
+    for case in cases {
+        page.blank_line();
+        let (tone, mark) = if case.fits { (Tone::Good, "  ✓ ") } else { (Tone::Bad, "  ✗ ") };
+        page.styled_line(tone, mark, &case.name);
+        page.paragraph("      expected: ", &case.expected);
+        page.paragraph("      simulated: ", &case.simulated);
+        page.paragraph("      checked: ", &case.asked);
+        page.paragraph("      source: ", &case.source);
+    }
+}
+
+fn print_coverage(page: &mut Page, tests: &[Coverage]) {
+    if tests.is_empty() {
+        return;
+    }
+    let failing = tests.iter().filter(|test| !test.fits).count();
+    let sum = if failing == 0 { "fits" } else { "does not fit" };
+    page.heading("COVERAGE", sum);
+    page.paragraph(
+        "  ",
+        "Counts the measured values (one per repetition) inside each simulated central interval. \"near\" also \
+         includes values within the measurement resolution of the interval. The p columns give the probability of so \
+         few near, or so many inside, if the model is correct.",
+    );
+    page.styled_line(Tone::Dim, "  metrics    interval   inside  near  expected  p few near  p many inside", "");
+    for test in tests {
+        let aspect = test.aspect.map_or("all", Aspect::name);
+        let inside = format!("{} of {}", test.inside, test.of);
+        let line = format!(
+            "  {} {:>6} % {inside:>8}  {:>4}  {:>8.1}  {:>10}  {:>13}  {}",
+            padded(aspect, 10),
+            test.percent,
+            test.near,
+            test.expected,
+            format_p_value(test.p_few),
+            format_p_value(test.p_many),
+            if test.fits { "fits" } else { "OFF" },
+        );
+        if test.fits { page.line(&line) } else { page.styled_line(Tone::Bad, &line, "") }
+    }
+}
+
+/// Prints how well the metrics fit for each measured Kubernetes version, if there are several.
+fn print_fit_by_cluster(page: &mut Page, families: &[Family]) {
+    let mut found = BTreeMap::<&str, (Totals, [usize; 2])>::new();
+    for setting in families.iter().flat_map(|family| &family.settings) {
+        let (totals, values) = found.entry(setting.version()).or_default();
+        for row in &setting.rows {
+            totals.add(row.verdict);
+            let range = row.low.zip(row.high);
+            let judged = row.measured.iter().zip(&row.judged).filter(|(_, judged)| **judged);
+            for (low, high, value) in judged.filter_map(|(value, _)| Some((range?.0, range?.1, (*value)?))) {
+                values[0] += usize::from((low..=high).contains(&value));
+                values[1] += 1;
+            }
+        }
+    }
+    if found.len() < 2 {
+        return;
+    }
+    page.heading("CLUSTERS", "");
+    for (version, (rows, [inside, all])) in found {
+        let (fit, judged) = (rows.fit, counted(rows.judged, "metric"));
+        let told = format!(
+            "{fit} of {judged} fit; {inside} of {all} measured values are between the simulated 5th and 95th \
+             percentiles"
+        );
+        page.paragraph(&format!("  {version}: "), &told);
+    }
+}
+
+fn print_totals(page: &mut Page, fidelity: &Fidelity) {
+    let rows = &fidelity.rows;
+    let sum = format!(
+        "{} compared: {} fit, {} differ (OFF), {} with too wide a simulated range (WIDE)",
+        counted(rows.judged, "metric"),
+        rows.fit,
+        rows.off,
+        rows.too_wide
+    );
+    page.heading("TOTAL", &sum);
+    if rows.not_judged + rows.fitted > 0 {
+        let (not_judged, fitted) = (rows.not_judged, rows.fitted);
+        page.paragraph(
+            "  ",
+            &format!("not compared: {not_judged} measured on a busy host, {fitted} used to calibrate the model"),
+        );
+    }
+    let legend = "measured: the measured values, or their minimum and maximum; median and p5 to p95: from the \
+                  simulated runs in which the event occurred; times are seconds since the experiment's action; (mid), \
+                  (max): median and maximum over the pods of one repetition; p: probability of a difference this large \
+                  if the model is correct, before correction for multiple comparisons";
+    page.paragraph("  ", legend);
+}

@@ -1,0 +1,87 @@
+//! Terminal report of the findings of a scenario's static checks.
+
+use super::page::{DEFAULT_COLUMNS, Page, clamp_width};
+use crate::prove::checks::Finding;
+
+/// A finding, with the names of the other workloads that have the same finding.
+pub struct Shared<'a> {
+    finding: &'a Finding,
+    others: Vec<&'a str>,
+}
+
+/// Groups findings of the same rule whose messages differ only in the first quoted name.
+pub fn shared(findings: &[Finding]) -> Vec<Shared<'_>> {
+    let mut all: Vec<Shared<'_>> = Vec::new();
+    for finding in findings {
+        let (name, rest) = split_at_name(&finding.message);
+        let same = |one: &&mut Shared<'_>| {
+            let other = one.finding;
+            !name.is_empty()
+                && (other.rule, &other.help) == (finding.rule, &finding.help)
+                && split_at_name(&other.message).1 == rest
+        };
+        match all.iter_mut().find(same) {
+            Some(first) => first.others.push(name),
+            None => all.push(Shared { finding, others: Vec::new() }),
+        }
+    }
+    all
+}
+
+/// Splits a message into its first name in backquotes and the text before and after it.
+fn split_at_name(message: &str) -> (&str, (&str, &str)) {
+    let mut parts = message.splitn(3, '`');
+    let (before, name, after) = (parts.next(), parts.next(), parts.next());
+    (name.unwrap_or_default(), (before.unwrap_or_default(), after.unwrap_or_default()))
+}
+
+/// Renders each finding with its suggested fix. Returns an empty string if there are no findings.
+pub fn render(findings: &[Finding]) -> String {
+    render_within(findings, DEFAULT_COLUMNS)
+}
+
+/// [`render`] for a terminal that is `columns` wide.
+pub fn render_within(findings: &[Finding], columns: usize) -> String {
+    let mut page = Page::with_width(clamp_width(columns), false);
+    print_findings(&mut page, findings);
+    page.finish()
+}
+
+/// Prints each finding, followed by its suggested fix.
+pub(in crate::report) fn print_findings(page: &mut Page, findings: &[Finding]) {
+    /// The maximum number of other workloads that are named for one finding.
+    const NAMED_MAX: usize = 6;
+    for Shared { finding, others } in shared(findings) {
+        page.paragraph("  note: ", &format!("{} ({})", finding.message, finding.rule));
+        if !others.is_empty() {
+            let names: Vec<String> = others.iter().take(NAMED_MAX).map(|name| format!("`{name}`")).collect();
+            let more = match others.len().saturating_sub(NAMED_MAX) {
+                0 => String::new(),
+                more => format!(" and {more} more"),
+            };
+            page.paragraph("        ", &format!("also applies to {}{more}", names.join(", ")));
+        }
+        page.paragraph("        → ", &finding.help);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn identical_findings_for_forty_workloads_are_printed_once() {
+        let finding = |app: usize| Finding {
+            rule: "single-replica",
+            message: format!("`web-{app}` has one replica"),
+            help: "two or more".to_owned(),
+        };
+        let findings: Vec<Finding> = (1..=40).map(finding).collect();
+        let wanted = "  note: `web-1` has one replica (single-replica)
+        also applies to `web-2`, `web-3`, `web-4`, `web-5`, `web-6`, `web-7` and
+        33 more
+        → two or more
+";
+        assert_eq!(render(&findings), wanted);
+    }
+}

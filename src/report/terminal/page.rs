@@ -1,0 +1,147 @@
+//! Builds a text report with a maximum line width and optional colour.
+//!
+//! Long lines are wrapped, never truncated, because the end of a verdict matters as much as its start.
+
+use anstyle::{AnsiColor, Style as Ink};
+
+use super::look::Look;
+use crate::report::safe::{broken, columns, escaped, wrapped};
+
+/// The default line width, used when the terminal's width is unknown.
+pub(crate) const DEFAULT_COLUMNS: usize = 80;
+
+/// Clamps a terminal's width: longer lines are hard to read, and tables do not fit in shorter ones.
+pub(crate) fn clamp_width(columns: usize) -> usize {
+    columns.clamp(60, 130)
+}
+
+/// The purpose of a text colour. Colour only reinforces what the text already says.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Tone {
+    /// Success.
+    Good,
+    /// A failure or request loss.
+    Bad,
+    /// A warning or an undecided result.
+    Doubt,
+    /// A heading.
+    Head,
+    /// Secondary information.
+    Dim,
+}
+
+impl Tone {
+    fn ansi_style(self) -> Ink {
+        match self {
+            Tone::Good => AnsiColor::Green.on_default().bold(),
+            Tone::Bad => AnsiColor::Red.on_default().bold(),
+            Tone::Doubt => AnsiColor::Yellow.on_default().bold(),
+            Tone::Head => Ink::new().bold(),
+            Tone::Dim => Ink::new().dimmed(),
+        }
+    }
+}
+
+/// A text report under construction.
+#[derive(Debug)]
+pub(crate) struct Page {
+    text: String,
+    color: bool,
+    columns: usize,
+}
+
+impl Page {
+    /// Creates an empty page for a terminal with these settings.
+    pub(crate) fn new(look: impl Into<Look>) -> Page {
+        let look = look.into();
+        Page::with_width(clamp_width(look.columns), look.color)
+    }
+
+    /// Creates an empty page that is exactly `columns` wide.
+    pub(crate) const fn with_width(columns: usize, color: bool) -> Page {
+        Page { text: String::new(), color, columns }
+    }
+
+    /// The maximum line width.
+    pub(crate) const fn columns(&self) -> usize {
+        self.columns
+    }
+
+    /// Appends an empty line and a heading, with the summary `sum` on the heading's line.
+    pub(crate) fn heading(&mut self, head: &str, sum: &str) {
+        self.text.push('\n');
+        let gap = if sum.is_empty() { "" } else { "  " };
+        self.styled_line(Tone::Head, head, &format!("{gap}{sum}"));
+    }
+
+    /// Appends a line, escaping control characters and wrapping it if necessary.
+    pub(crate) fn line(&mut self, line: &str) {
+        for part in broken(line, self.columns) {
+            self.text.push_str(part.trim_end());
+            self.text.push('\n');
+        }
+    }
+
+    /// Appends a line in which `head` is coloured.
+    pub(crate) fn styled_line(&mut self, tone: Tone, head: &str, rest: &str) {
+        let mut parts = broken(&format!("{head}{rest}"), self.columns).into_iter();
+        let first = parts.next().unwrap_or_default();
+        let end = escaped(head).len().min(first.len());
+        let (head, rest) = first.split_at(if first.is_char_boundary(end) { end } else { first.len() });
+        let ink = tone.ansi_style();
+        let start = self.text.len();
+        if self.color {
+            self.text.push_str(&format!("{ink}{head}{ink:#}{rest}"));
+        } else {
+            self.text.push_str(&first);
+        }
+        self.text.truncate(start + self.text[start..].trim_end_matches(' ').len());
+        self.text.push('\n');
+        for part in parts {
+            self.text.push_str(part.trim_end());
+            self.text.push('\n');
+        }
+    }
+
+    /// Appends word-wrapped text. The first line starts with `first`, and the others are indented by its width.
+    pub(crate) fn paragraph(&mut self, first: &str, text: &str) {
+        let margin = columns(first);
+        for (index, line) in wrapped(text, self.columns.saturating_sub(margin)).iter().enumerate() {
+            let before = if index == 0 { first.to_owned() } else { " ".repeat(margin) };
+            self.line(&format!("{before}{line}"));
+        }
+    }
+
+    /// Like [`Page::paragraph`], with `first` coloured.
+    pub(crate) fn styled_paragraph(&mut self, tone: Tone, first: &str, text: &str) {
+        let margin = columns(first);
+        let mut lines = wrapped(text, self.columns.saturating_sub(margin)).into_iter();
+        self.styled_line(tone, first, &lines.next().unwrap_or_default());
+        lines.for_each(|line| self.line(&format!("{}{line}", " ".repeat(margin))));
+    }
+
+    /// Appends a note such as `and 12 more nodes` to a shortened list, unless `left_out` is zero.
+    pub(crate) fn and_more(&mut self, margin: &str, left_out: usize, things: &str) {
+        if left_out > 0 {
+            self.styled_line(Tone::Dim, &format!("{margin}and {left_out} more{things}"), "");
+        }
+    }
+
+    /// Appends lines unchanged. The caller must have escaped and wrapped them.
+    pub(crate) fn verbatim(&mut self, lines: &[String]) {
+        for line in lines {
+            self.text.push_str(line);
+            self.text.push('\n');
+        }
+    }
+
+    /// Appends an empty line.
+    pub(crate) fn blank_line(&mut self) {
+        self.text.push('\n');
+    }
+
+    /// Returns the finished text.
+    pub(crate) fn finish(self) -> String {
+        self.text
+    }
+}

@@ -1,0 +1,176 @@
+//! The PATCH section of `advise`: what the patch contains, its verdict, what is left to do, and how to apply it.
+
+use serde::Serialize;
+
+use super::look::Look;
+use super::page::{Page, Tone};
+use crate::base::words::abbreviated_list;
+use crate::config::escape::shell_quote;
+use crate::prove::patch::{Patch, Trial, Verified};
+use crate::report::figures::{count, counted};
+use crate::report::safe::columns;
+use crate::sim::outcome::Verdict;
+
+/// The most objects or workloads that one sentence names.
+const NAMES_MAX: usize = 4;
+/// The most manual changes that are printed.
+const MANUAL_MAX: usize = 20;
+
+/// A patch, its verdicts, and where it was written. It is the `patch` object of the JSON result.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct Delivery<'p> {
+    /// `None` if the patch was not written.
+    pub folder: Option<String>,
+    /// The patch.
+    #[serde(flatten)]
+    pub patch: &'p Patch,
+    /// The patch's verdicts, if it was simulated.
+    #[serde(flatten)]
+    pub verified: Option<&'p Verified>,
+    /// The ways to apply the patch, the preferred way first.
+    pub apply: Vec<Procedure>,
+}
+
+/// One way to apply a patch.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Procedure {
+    /// What the commands achieve. The wording may change between releases.
+    pub purpose: String,
+    /// The commands to run in one shell, each as its words.
+    pub commands: Vec<Vec<String>>,
+}
+
+impl Procedure {
+    /// A procedure without commands is an instruction in words.
+    pub fn new(purpose: &str, commands: Vec<Vec<String>>) -> Procedure {
+        Procedure { purpose: purpose.to_owned(), commands }
+    }
+}
+
+impl<'p> Delivery<'p> {
+    /// A patch that was not written.
+    pub const fn new(patch: &'p Patch, verified: Option<&'p Verified>) -> Delivery<'p> {
+        Delivery { folder: None, patch, verified, apply: Vec::new() }
+    }
+}
+
+/// A line for the top of the page if a written patch alone has another verdict than all changes together, or else
+/// nothing.
+pub fn headline(delivery: &Delivery<'_>, complete: Verdict, look: Look) -> String {
+    let verdict = delivery.verified.map_or(complete, |verified| verified.patch_only.verdict);
+    if delivery.folder.is_none() || delivery.patch.manual.is_empty() || verdict == complete {
+        return String::new();
+    }
+    let mut page = Page::new(look);
+    let (tone, word) = verdict_label(verdict);
+    let manual = counted(delivery.patch.manual.len() as u64, "change");
+    page.styled_line(tone, word, &format!(" with the patch alone: {manual} must be made by hand (see PATCH)"));
+    page.finish()
+}
+
+/// The section, to follow the page of [`advise_text`](crate::report::advise_text).
+pub fn render(delivery: &Delivery<'_>, look: Look) -> String {
+    let (Delivery { patch, verified, .. }, mut page) = (delivery, Page::new(look));
+    let total = patch.included.len() + patch.manual.len();
+    let share = format!("{} of {}", patch.included.len(), counted(total as u64, "change"));
+    let sum = match &delivery.folder {
+        Some(folder) => format!("{share} {} in the patch: {folder}", if total == 1 { "is" } else { "are" }),
+        None if patch.included.is_empty() => format!("{share} can be written as a patch"),
+        None => format!("{share} can be written as a patch, with --patch DIR"),
+    };
+    page.heading("PATCH", &sum);
+    verified.iter().for_each(|verified| print_verdicts(&mut page, patch, verified));
+    if !patch.manual.is_empty() {
+        page.blank_line();
+        page.line("  Left to do by hand:");
+    }
+    patch.manual.iter().take(MANUAL_MAX).for_each(|change| page.paragraph("  - ", &change.instruction));
+    page.and_more("  ", patch.manual.len().saturating_sub(MANUAL_MAX), " (see --output json)");
+    if delivery.folder.is_some() {
+        print_instructions(&mut page, delivery);
+    }
+    page.finish()
+}
+
+fn print_verdicts(page: &mut Page, patch: &Patch, verified: &Verified) {
+    let alone = if patch.manual.is_empty() { "with the patched manifests" } else { "with the patch alone" };
+    print_trial(page, &verified.patch_only, alone);
+    let summary = |trial: &Trial| (trial.verdict, trial.affected.clone());
+    if let Some(complete) = verified.with_manual.as_ref().filter(|it| summary(it) != summary(&verified.patch_only)) {
+        print_trial(page, complete, "once the changes by hand are made too");
+    }
+}
+
+fn print_instructions(page: &mut Page, Delivery { patch, apply, .. }: &Delivery<'_>) {
+    if !patch.notes.is_empty() {
+        page.blank_line();
+        page.line("  Check before you merge:");
+    }
+    for note in &patch.notes {
+        page.paragraph(
+            "  - ",
+            &format!("{}: {}", abbreviated_list(&note.objects, NAMES_MAX, "more object"), note.message),
+        );
+    }
+    for procedure in apply {
+        page.blank_line();
+        page.paragraph("  ", &procedure.purpose);
+        procedure.commands.iter().for_each(|words| page.verbatim(&wrap_command(words, page.columns())));
+    }
+    if !patch.restarts.is_empty() {
+        let whose = match &patch.restarts[..] {
+            [only] => only.clone(),
+            several => counted(several.len() as u64, "workload"),
+        };
+        let warning = format!(
+            "applying the patch restarts the pods of {whose}. The old pods are not protected yet and can drop requests \
+             as they stop. Apply it when traffic is low, and let the rollout finish before you upgrade."
+        );
+        page.blank_line();
+        page.paragraph("  Warning: ", &warning);
+    }
+}
+
+/// A command for a POSIX shell, continued with backslashes to fit into `width` columns. Words are never split.
+fn wrap_command(words: &[String], width: usize) -> Vec<String> {
+    let mut lines = vec!["   ".to_owned()];
+    for word in words.iter().map(|word| shell_quote(word)) {
+        let Some(line) = lines.last_mut() else { continue };
+        if columns(line) + columns(&word) + "  \\".len() <= width {
+            *line += &format!(" {word}");
+        } else {
+            line.push_str(" \\");
+            lines.push(format!("      {word}"));
+        }
+    }
+    lines
+}
+
+const fn verdict_label(verdict: Verdict) -> (Tone, &'static str) {
+    match verdict {
+        Verdict::Holds => (Tone::Good, "✓ HOLDS"),
+        Verdict::Refuted => (Tone::Bad, "✗ REFUTED"),
+        Verdict::Undecided => (Tone::Doubt, "? UNDECIDED"),
+    }
+}
+
+fn print_trial(page: &mut Page, trial: &Trial, condition: &str) {
+    let (tone, word) = verdict_label(trial.verdict);
+    let seeds = format!("{} of {} failed", count(trial.figures.failing), counted(trial.figures.seeds, "seed"));
+    page.styled_line(tone, &format!("  {word}"), &format!(" {condition}: {seeds}"));
+    if !trial.affected.is_empty() {
+        page.paragraph(
+            "    ",
+            &format!(
+                "still at risk of dropping requests: {}",
+                abbreviated_list(&trial.affected, NAMES_MAX, "more workload")
+            ),
+        );
+    } else if let Some(objection) = trial.caveats.objection().filter(|_| trial.figures.failing == 0) {
+        page.paragraph("    ", &objection);
+    } else if let Some(reason) = &trial.reason {
+        page.paragraph("    ", &format!("seed {}: {reason}", trial.seed));
+    }
+}

@@ -1,0 +1,329 @@
+//! Terminal report of `prove`: the verdict and its scope, the counterexample, the search and the failure probability.
+
+use super::page::{DEFAULT_COLUMNS, Page, Tone, clamp_width};
+use super::text::Style;
+use super::{command, findings_text};
+use crate::prove::Proof;
+use crate::prove::checks::NO_CLIENTS;
+use crate::prove::counterexample::Counterexample;
+use crate::prove::report::{Method, Stage};
+use crate::prove::shortcuts::Shortcuts;
+use crate::report::figures::{count, counted, instant, length, timed};
+use crate::report::sections::finding_list::{self, Listing};
+use crate::report::sections::{caveats, risk_text};
+use crate::sim::outcome::Verdict;
+
+/// The maximum number of fault kinds that are listed for each stage of the search.
+const FAULT_KINDS_MAX: usize = 6;
+/// The number of lines that are printed from the end of the counterexample's transcript.
+const TRANSCRIPT_LINES: usize = 10;
+
+/// Renders the proof in lines of at most 80 columns. Every line ends with a newline.
+pub fn render(proof: &Proof, style: &Style) -> String {
+    render_within(proof, style, DEFAULT_COLUMNS)
+}
+
+/// [`render`] for a terminal that is `columns` wide.
+pub fn render_within(proof: &Proof, style: &Style, columns: usize) -> String {
+    let mut page = Page::with_width(clamp_width(columns), style.color);
+    print_verdict(&mut page, proof);
+    if !proof.findings.is_empty() {
+        page.blank_line();
+        let listing = Listing { counts_requests: false, is_complete: false };
+        finding_list::print_section(&mut page, &proof.findings.iter().collect::<Vec<_>>(), listing);
+    }
+    risk_text::print_flaws(&mut page, proof);
+    risk_text::print_residual_risks(&mut page, proof);
+    if let Some(found) = &proof.counterexample {
+        print_failure_cause(&mut page, found);
+    }
+    page.heading("NEXT", "");
+    next_steps(proof).iter().for_each(|next| page.paragraph("  → ", next));
+    if let Some(found) = &proof.counterexample {
+        print_counterexample(&mut page, found);
+    }
+    print_static_checks(&mut page, proof);
+    print_search(&mut page, proof);
+    print_failure_probability(&mut page, proof);
+    print_objectives(&mut page, proof);
+    print_control_runs(&mut page, proof);
+    if !style.command.is_empty() {
+        page.blank_line();
+        page.verbatim(&command::quoted_lines("reproduce:", &style.command));
+    }
+    page.finish()
+}
+
+/// The next steps: the proof's own tested fixes if it has any, or else general advice for its verdict.
+fn next_steps(proof: &Proof) -> Vec<String> {
+    if !proof.next.is_empty() {
+        return proof.next.clone();
+    }
+    let next = match (proof.verdict, &proof.counterexample) {
+        (Verdict::Refuted, Some(found)) if found.faults > 0 && proof.risks.flaws.is_empty() => {
+            "No change to the plan removes a residual risk. Run the command without --strict, or accept the result \
+             with --baseline FILE --update-baseline."
+        }
+        (Verdict::Refuted, Some(found)) if found.faults > 0 => {
+            "Run `rollproof advise --faults 1` on this scenario to search for a fix, or accept the impact: \
+             [objective.faults.1] sets how much harm one fault may cause."
+        }
+        (Verdict::Refuted, _) => "See CHECKS below for the problems found in the scenario itself.",
+        (Verdict::Undecided, _) => caveats::next_step(&proof.caveats)
+            .filter(|_| proof.undecided.is_empty())
+            .unwrap_or("To reach a verdict, run again with more --seeds, a longer --time-budget or a higher --bound."),
+        (Verdict::Holds, _) if proof.checks.iter().any(|look| look.rule == NO_CLIENTS) => {
+            "The scenario sends no requests, so request loss was not tested. Add traffic to a workload as described \
+             under CHECKS below."
+        }
+        (Verdict::Holds, _) if proof.scope.faults == 0 => {
+            "The upgrade holds without faults. Run again with --faults 1 to test it against single faults."
+        }
+        (Verdict::Holds, _) => {
+            "To catch regressions in CI, save this result with --baseline FILE --update-baseline, then run with \
+             --baseline FILE."
+        }
+    };
+    vec![next.to_owned()]
+}
+
+fn print_verdict(page: &mut Page, proof: &Proof) {
+    let (tone, head) = match proof.verdict {
+        Verdict::Holds => (Tone::Good, "✓ HOLDS: "),
+        Verdict::Refuted => (Tone::Bad, "✗ REFUTED: "),
+        Verdict::Undecided => (Tone::Doubt, "? UNDECIDED: "),
+    };
+    page.styled_line(tone, head, &format!("{}, {}", proof.scenario.name, proof.strategy));
+    // The summary is redundant for other verdicts: the lines per fault count and the list of avoidable harm explain
+    // those verdicts.
+    if proof.verdict == Verdict::Undecided || proof.levels.is_empty() {
+        page.paragraph("  ", &proof.finding);
+    }
+    risk_text::print_levels(page, proof);
+    for missing in &proof.undecided {
+        page.paragraph("  - ", missing);
+    }
+    caveats::print_section(page, &proof.caveats, &proof.existing_problems, proof.verdict);
+}
+
+fn scope_text(proof: &Proof) -> String {
+    let scope = &proof.scope;
+    let laws = match &scope.laws {
+        Some(laws) => format!("invariants: {}", laws.join(", ")),
+        None => "all invariants in the objectives".to_owned(),
+    };
+    let faults = match scope.faults {
+        0 => "no faults injected".to_owned(),
+        n => format!("up to {} per run, chosen from {}", counted(u64::from(n), "fault"), scope.kinds.join(", ")),
+    };
+    let without = match scope.without_target.is_empty() || scope.faults == 0 {
+        true => String::new(),
+        false => format!(" (this cluster has no target for {})", scope.without_target.join(", ")),
+    };
+    format!(
+        "{faults}{without}; {laws}; enumerated faults use seed {}, random sampling starts at seed 1; model version {}",
+        scope.enumerated_seed, proof.model_version
+    )
+}
+
+fn print_failure_cause(page: &mut Page, found: &Counterexample) {
+    let own = &found.plans_own;
+    page.heading("WHY", &format!("failure in the original scenario, seed {}", own.seed));
+    page.paragraph("  ", &own.message);
+    for fault in &own.faults {
+        page.paragraph("  fault: ", fault);
+    }
+    for line in &own.chain {
+        page.line(&format!("  {}", timed(line)));
+    }
+}
+
+fn print_counterexample(page: &mut Page, found: &Counterexample) {
+    let how = if found.tries == 0 { "not minimized" } else { "minimized scenario" };
+    page.heading("COUNTEREXAMPLE", &format!("{how}: violates {} at {}", found.law, instant(found.at_s)));
+    match found.shrunk.len() {
+        0 if found.tries == 0 => {}
+        0 => page.paragraph("  ", "the scenario could not be reduced any further"),
+        _ => page.paragraph("  reduced: ", &found.shrunk.join("; ")),
+    }
+    page.paragraph("  violation: ", &found.message);
+    page.blank_line();
+    let from = found.transcript.len().saturating_sub(TRANSCRIPT_LINES);
+    for line in &found.transcript[from..] {
+        page.line(&format!("  {}", timed(line)));
+    }
+}
+
+fn print_static_checks(page: &mut Page, proof: &Proof) {
+    if proof.checks.is_empty() {
+        return;
+    }
+    page.heading("CHECKS", "static checks of the scenario; they do not affect the verdict");
+    findings_text::print_findings(page, &proof.checks);
+}
+
+fn print_search(page: &mut Page, proof: &Proof) {
+    page.heading("SEARCH", "");
+    page.paragraph("  scope: ", &scope_text(proof));
+    for stage in &proof.stages {
+        let faults = risk_text::fault_count_label(stage.faults);
+        page.paragraph(&format!("  {faults:<9} "), &stage_summary(stage, proof));
+        let tally = &stage.tally;
+        for (kinds, counts) in tally.by_kind.iter().filter(|(_, counts)| counts.refuted > 0).take(FAULT_KINDS_MAX) {
+            let of = format!("{} of {} runs with {kinds} failed", count(counts.refuted), count(counts.runs));
+            page.paragraph("            - ", &of);
+        }
+        let left = tally.by_kind.values().filter(|counts| counts.refuted > 0).count().saturating_sub(FAULT_KINDS_MAX);
+        page.and_more("            ", left, " fault kinds with failing runs");
+    }
+}
+
+fn stage_summary(stage: &Stage, proof: &Proof) -> String {
+    let tally = &stage.tally;
+    let refuted = match tally.refuted {
+        0 => "none failed".to_owned(),
+        1 => "1 failed".to_owned(),
+        n => format!("{} failed", count(n)),
+    };
+    match (stage.method, stage.firsts) {
+        (Method::Sampled, _) => {
+            let confidence = proof.scope.confidence * 100.0;
+            let decided = match stage.decision {
+                Some("below") => format!("the failure rate is below {}", proof.scope.bound),
+                Some(_) => format!("the failure rate is above {}", proof.scope.bound),
+                // One failing run refutes the plan. A failure rate is estimated only with `--faults-per-hour`.
+                None if tally.refuted > 0 => {
+                    "the upgrade plan is refuted; its failure rate was not estimated".to_owned()
+                }
+                None => format!("too few seeds to show that the failure rate is below {}", proof.scope.bound),
+            };
+            let drawn = if stage.faults == 0 { "" } else { " with faults injected at random times" };
+            let runs = counted(tally.runs, "seed");
+            match (stage.decision, tally.refuted) {
+                (None, 1..) => format!("{runs}{drawn}, {refuted}: {decided}"),
+                _ => format!("{runs}{drawn}, {refuted}: {decided}, at {confidence}% confidence (sequential test)"),
+            }
+        }
+        (Method::Enumerated, None) => {
+            let moments = counted(stage.moments.unwrap_or_default(), "injection time");
+            let aimed = counted(stage.aimed, "fault/target pair");
+            let every =
+                if stage.every > 1 { format!(", testing 1 in {} injection times", stage.every) } else { String::new() };
+            let before = count(stage.placements_before.unwrap_or_default());
+            let whole = if stage.complete { "" } else { " (search incomplete)" };
+            let run = match stage.alike {
+                None => format!("{} simulated to the end{whole}", count(tally.runs)),
+                Some(alike) => {
+                    let stands = match alike.left_out {
+                        0 => String::new(),
+                        more => format!(", representing {} more equivalent ones", count(more)),
+                    };
+                    format!(
+                        "{} simulated{whole}{stands}: {} until the cluster recovered and the rest to the end, \
+                         including a random sample of {} as a cross-check",
+                        count(tally.runs),
+                        count(tally.followed),
+                        count(alike.checked)
+                    )
+                }
+            };
+            format!(
+                "{moments} x {aimed} = {before} injection points{every}; {run}; {refuted}{}",
+                cross_check_summary(proof)
+            )
+        }
+        (Method::Enumerated, Some(firsts)) => fault_pairs_summary(stage, proof, firsts, &refuted),
+    }
+}
+
+/// Describes how the random cross-check compares with the search's shortcuts: stopping at recovery and skipping
+/// equivalent faults.
+fn cross_check_summary(proof: &Proof) -> String {
+    let found = Shortcuts::of(&proof.batches);
+    let mut told = match (found.both_ways, found.refuted_to_the_end, found.refuted_until_over) {
+        (0, ..) => String::new(),
+        (runs, whole, followed) if whole == followed => {
+            format!(
+                "; in the cross-check of {runs} runs, full and shortened runs found the same number of failures \
+                 ({whole})"
+            )
+        }
+        (runs, whole, followed) => format!(
+            "; in the cross-check of {runs} runs, {whole} failed when run to the end, but {followed} when stopped at \
+             recovery"
+        ),
+    };
+    if !found.missed_kinds.is_empty() {
+        told += &format!("; only the random sample found failures with {}", found.missed_kinds.join(", "));
+    }
+    let missed = !found.missed_kinds.is_empty() || found.refuted_to_the_end > found.refuted_until_over;
+    told + if missed { "; --all may find more failures" } else { "" }
+}
+
+/// Summarizes the search over pairs of faults, which covered `firsts` choices of the first fault.
+fn fault_pairs_summary(stage: &Stage, proof: &Proof, firsts: u64, refuted: &str) -> String {
+    let tally = &stage.tally;
+    let before = count(stage.placements_before.unwrap_or_default());
+    let all = count(stage.moments.unwrap_or_default() * stage.aimed);
+    let alike = if proof.scope.every_placement { "" } else { "; equivalent faults are simulated once" };
+    let end = match (stage.complete, tally.refuted) {
+        (_, 1..) => "; the search stopped after the first batch of runs with a failure",
+        (false, _) => " (search incomplete)",
+        (true, _) => "",
+    };
+    let followed = match tally.followed {
+        0 => String::new(),
+        many => format!(
+            ", {} of them until the cluster recovered from both faults and the rest to the end, including a random \
+             sample",
+            count(many)
+        ),
+    };
+    format!(
+        "core fault kinds, injected at the start of each phase: {all} x {all} injection points, {before} ordered \
+         pairs; {} pairs simulated (each once, in time order), covering {} of {all} first \
+         faults{followed}{end}{alike}; {refuted}",
+        count(tally.runs),
+        count(firsts)
+    )
+}
+
+/// Prints the probability that an upgrade fails, by number of faults.
+fn print_failure_probability(page: &mut Page, proof: &Proof) {
+    let Some(weighed) = &proof.weighed else { return };
+    let percent = |share: f64| format!("{:.3}%", share * 100.0);
+    let between = |[low, high]: [f64; 2]| format!("{} to {}", percent(low), percent(high));
+    page.heading("FAILURE PROBABILITY", &format!("{} of upgrades fail", between(weighed.fails)));
+    let (rate, hours, confidence) = (weighed.faults_per_hour, weighed.hours, proof.scope.confidence * 100.0);
+    let rate = format!("{rate} faults per hour over {hours:.2} h, at random times, all kinds equally likely");
+    page.paragraph("  ", &format!("assuming {rate}; {confidence}% confidence for all values together:"));
+    for part in &weighed.parts {
+        let faults = risk_text::fault_count_label(part.faults);
+        page.line(&format!("  {faults:<9} {:>9} of runs, of which {} fail", percent(part.chance), between(part.fails)));
+    }
+    page.line(&format!("  more      {:>9} of runs, assumed to fail", percent(weighed.more)));
+}
+
+fn print_objectives(page: &mut Page, proof: &Proof) {
+    page.heading("OBJECTIVES", "");
+    for held in &proof.objectives {
+        let faults = risk_text::fault_count_label(held.faults);
+        let own = if held.own { "" } else { " (default objective for runs with faults)" };
+        page.paragraph(&format!("  {faults:<9} "), &format!("{}{own}", held.says.join("; ")));
+    }
+}
+
+/// Prints the time at risk that each fault causes without an upgrade and during the upgrade.
+fn print_control_runs(page: &mut Page, proof: &Proof) {
+    if proof.quiet_day.is_empty() {
+        return;
+    }
+    page.heading("CONTROL RUNS", "longest time at risk of dropping requests, by fault");
+    page.styled_line(Tone::Dim, &format!("  {:<32} {:>13} {:>13}", "fault", "no upgrade", "with upgrade"), "");
+    let shown = proof.quiet_day.len().min(FAULT_KINDS_MAX);
+    for day in &proof.quiet_day[..shown] {
+        let at_rest = if day.lasts { "no recovery".to_owned() } else { length(day.exposed_s) };
+        page.line(&format!("  {:<32} {at_rest:>13} {:>13}", day.faults, length(day.in_upgrade_s)));
+    }
+    page.and_more("  ", proof.quiet_day.len() - shown, " fault kinds");
+}

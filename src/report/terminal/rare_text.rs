@@ -1,0 +1,71 @@
+//! The terminal report of `rollproof rare`.
+
+use super::look::Look;
+use super::page::{Page, Tone};
+use crate::prove::rare::{Estimator, RareEstimate, RareFound};
+use crate::report::figures::{count, counted};
+use crate::sim::outcome::Verdict;
+
+/// Renders an estimate without describing its method.
+pub fn render(found: &RareFound, look: impl Into<Look>) -> String {
+    estimate_page(found, "", look).finish()
+}
+
+/// Renders an estimate and describes its method.
+pub fn render_estimate(estimate: &RareEstimate, look: impl Into<Look>) -> String {
+    let found = &estimate.found;
+    let (levels, method) = match estimate.estimator {
+        Estimator::ByFaultCount => (
+            "runs in which the event occurred, by number of faults".to_owned(),
+            "Faults are rare at these rates, so each number of faults is injected at random times during the upgrade \
+             and weighted by its probability. If no fault-free run has the event, the interval assumes that it takes a \
+             fault; `rollproof prove --faults 0` tests that.",
+        ),
+        Estimator::Splitting => (
+            format!("totals over {}", counted(found.replicates, "independent replicate")),
+            "Multilevel splitting: the runs of each level continue from the states that reached the previous level, \
+             with new random times for rate-based faults. The confidence interval is approximate.",
+        ),
+    };
+    let mut page = estimate_page(found, &levels, look);
+    page.paragraph("  ", method);
+    page.finish()
+}
+
+fn estimate_page(found: &RareFound, levels: &str, look: impl Into<Look>) -> Page {
+    let mut page = Page::new(look);
+    let [low, high] = found.interval;
+    let percent = found.confidence * 100.0;
+    let figure = match found.probability {
+        0.0 => format!("probability at most {high:.2e} ({percent}% confidence); the event occurred in no run"),
+        probability => {
+            format!("probability {probability:.2e} ({percent}% confidence interval: {low:.2e} to {high:.2e})")
+        }
+    };
+    match (found.bound, found.verdict) {
+        (None, Verdict::Undecided) => page.styled_line(Tone::Doubt, "? UPPER BOUND ONLY: ", &figure),
+        (None, Verdict::Holds | Verdict::Refuted) => page.styled_line(Tone::Good, "", &figure),
+        (Some(bound), Verdict::Holds) => page.styled_line(Tone::Good, &format!("✓ BELOW {bound}: "), &figure),
+        (Some(bound), Verdict::Refuted) => page.styled_line(Tone::Bad, &format!("✗ ABOVE {bound}: "), &figure),
+        (Some(bound), Verdict::Undecided) => {
+            page.styled_line(Tone::Doubt, &format!("? UNDECIDED for bound {bound}: "), &figure)
+        }
+    }
+    page.paragraph("  event: ", &found.of);
+    page.paragraph(
+        "  ",
+        &format!(
+            "scenario {}; counted until the upgrade ends or the simulated time limit is reached",
+            found.scenario.name
+        ),
+    );
+    page.heading("LEVELS", levels);
+    for level in &found.levels {
+        let share = level.reached as f64 / level.runs.max(1) as f64;
+        let share = if share < 0.001 && share > 0.0 { format!("{share:.2e}") } else { format!("{share:.4}") };
+        let line =
+            format!("  {:<22} {:>10} of {:>10} runs  {share}", level.what, count(level.reached), count(level.runs));
+        page.line(&line);
+    }
+    page
+}

@@ -1,0 +1,425 @@
+//! Terminal report of a run: the verdict, lost requests and their causes, the course of the upgrade, and next steps.
+
+use super::command;
+use super::page::{DEFAULT_COLUMNS, Page, Tone, clamp_width};
+use crate::base::ColdSort;
+use crate::observe::trace::Trace;
+use crate::report::figures::{clock, counted, instant, length};
+use crate::report::finding::finding;
+use crate::report::safe::escaped;
+use crate::report::sections::bars::{self, PHASE_LETTERS};
+use crate::report::sections::finding_list::{self, Listing};
+use crate::report::sections::{caveats, hints, losses, reasons, versions};
+use crate::scenario::assumed::Topic;
+use crate::sim::Outcome;
+use crate::sim::outcome::{ApiFigures, UpgradeResult, Verdict};
+
+/// Options for a text report.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Style {
+    /// Whether to use colour. No report relies on it for meaning.
+    pub color: bool,
+    /// The words of the command that reproduces the report. If empty, a command is built from the scenario's name.
+    pub command: Vec<String>,
+}
+
+/// The number of nodes or groups in the text timeline. Unfinished nodes or groups are shown up to twice this number.
+const TIMELINE_ROWS: usize = 12;
+/// The maximum number of lines of the upgrade tool's output that are printed.
+const TOOL_OUTPUT_LINES: usize = 3;
+/// The maximum number of workloads whose minimum ready pods are printed.
+const WORKLOADS_MAX: usize = 5;
+
+/// The destination of the report.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Read {
+    /// A terminal with this many columns.
+    Window(usize),
+    /// A file in the same folder as the scenario file.
+    File,
+}
+
+/// Renders the report in lines of at most 80 columns. It contains no control characters except newlines and, if
+/// enabled, colour escape sequences.
+pub fn render(outcome: &Outcome, trace: Option<&Trace>, style: &Style) -> String {
+    render_for(outcome, trace, style, Read::Window(DEFAULT_COLUMNS))
+}
+
+/// [`render`] for the given destination. The verdict, its reason and the next step come first, so that they fit on a
+/// screen of 24 lines.
+pub fn render_for(outcome: &Outcome, trace: Option<&Trace>, style: &Style, read: Read) -> String {
+    let (columns, again) = match read {
+        Read::Window(columns) => (clamp_width(columns), "reproduce:"),
+        Read::File => (DEFAULT_COLUMNS, "reproduce, in this folder:"),
+    };
+    let mut page = Page::with_width(columns, style.color);
+    print_verdict(&mut page, outcome, trace);
+    print_findings(&mut page, outcome, read);
+    print_scope(&mut page, outcome);
+    page.heading("NEXT", "");
+    if outcome.next_command.is_empty() {
+        hints::hints(outcome).iter().for_each(|hint| page.paragraph("  → ", hint));
+    } else {
+        page.line("  → Test and write the fixes:");
+        page.verbatim(&command::quoted_lines("   ", &outcome.next_command));
+    }
+    reasons::print_causal_chain(&mut page, outcome);
+    reasons::print_violations(&mut page, outcome);
+    losses::print_section(&mut page, outcome);
+    print_upgrade(&mut page, outcome);
+    crate::report::sections::end_state::print_section(&mut page, outcome);
+    if let Some(trace) = trace {
+        versions::print_section(&mut page, trace);
+    }
+    print_control_plane(&mut page, outcome);
+    crate::report::sections::synthetic_probes::print_section(&mut page, outcome);
+    print_pod_moves(&mut page, outcome);
+    page.blank_line();
+    page.verbatim(&command::quoted_lines(again, &reproduce_command(outcome, style)));
+    page.finish()
+}
+
+/// The words of the command that reproduces the report.
+fn reproduce_command(outcome: &Outcome, style: &Style) -> Vec<String> {
+    if !style.command.is_empty() {
+        return style.command.clone();
+    }
+    let words = ["rollproof", "run", &outcome.scenario.name, "--strategy", &outcome.strategy, "--seed"];
+    words.iter().map(|&word| word.to_owned()).chain([outcome.seed.to_string()]).collect()
+}
+
+fn print_verdict(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>) {
+    let (tone, head) = match outcome.verdict {
+        Verdict::Holds => (Tone::Good, "✓ HOLDS: "),
+        Verdict::Refuted => (Tone::Bad, "✗ REFUTED: "),
+        Verdict::Undecided => (Tone::Doubt, "? UNDECIDED: "),
+    };
+    let tally = finding_list::workload_tally(outcome);
+    page.styled_line(tone, head, &tally.clone().unwrap_or_else(|| finding(outcome)));
+    let versions = match trace.and_then(crate::report::finding::versions) {
+        Some((from, to)) if from != to => format!(", {from} to {to}"),
+        Some(_) | None => String::new(),
+    };
+    let name = &outcome.scenario.name;
+    page.paragraph("  ", &format!("{name}: strategy {}{versions}, seed {}", outcome.strategy, outcome.seed));
+    if tally.is_some() {
+        page.paragraph("  in total: ", &finding(outcome));
+    }
+}
+
+fn print_findings(page: &mut Page, outcome: &Outcome, read: Read) {
+    if outcome.findings.is_empty() {
+        return;
+    }
+    let is_rate_assumed = outcome.caveats.assumptions.iter().any(|assumed| assumed.id == Topic::RequestRate.id());
+    let listing = Listing { counts_requests: !is_rate_assumed, is_complete: read == Read::File };
+    page.blank_line();
+    finding_list::print_section(page, &outcome.findings.iter().collect::<Vec<_>>(), listing);
+    let has_scope = caveats::has_lines(&outcome.caveats, &outcome.existing_problems, outcome.verdict);
+    if has_scope || !(outcome.presets.is_empty() && outcome.never_struck.is_empty() && outcome.faults_fired.is_empty())
+    {
+        page.blank_line();
+    }
+}
+
+/// Prints what the verdict depends on: defaults, injected faults, unsimulated input and assumed values.
+fn print_scope(page: &mut Page, outcome: &Outcome) {
+    if !outcome.presets.is_empty() {
+        page.paragraph(
+            "  ",
+            &format!(
+                "assumed cloud provider defaults (the scenario can override them): {}",
+                outcome.presets.join(", ")
+            ),
+        );
+    }
+    crate::report::sections::end_state::print_faults(page, outcome);
+    for fault in &outcome.never_struck {
+        page.paragraph("  fault never injected: ", fault);
+    }
+    caveats::print_section(page, &outcome.caveats, &outcome.existing_problems, outcome.verdict);
+}
+
+fn print_upgrade(page: &mut Page, outcome: &Outcome) {
+    let upgrade = &outcome.upgrade;
+    let time = length(upgrade.seconds);
+    let sum = match upgrade.result {
+        UpgradeResult::Completed => format!("completed in {time}"),
+        UpgradeResult::Failed => format!("failed after {time}"),
+        UpgradeResult::Stalled => format!("stalled after {time}: no further progress is possible"),
+        UpgradeResult::Horizon => format!("still running after {time}, when the simulation limit was reached"),
+    };
+    page.heading("UPGRADE", &sum);
+    // If the run has violations, what blocked the upgrade is printed with the violations instead.
+    if let Some(blocker) = upgrade.blocker.as_ref().filter(|_| outcome.reasons.is_empty()) {
+        page.paragraph("  blocked by: ", blocker);
+    }
+    print_phase_bars(page, outcome);
+    for remark in upgrade.remarks.iter().take(TOOL_OUTPUT_LINES) {
+        page.paragraph(&format!("  {} tool output: ", instant(remark.at_s)), &remark.text);
+    }
+    page.and_more("  ", upgrade.remarks.len().saturating_sub(TOOL_OUTPUT_LINES), " lines of tool output");
+}
+
+/// Prints one bar of phase letters for each node or group, and a legend.
+fn print_phase_bars(page: &mut Page, outcome: &Outcome) {
+    let upgrade = &outcome.upgrade;
+    let units = bars::phase_bars(&upgrade.steps, outcome.sim_seconds);
+    if units.is_empty() {
+        return;
+    }
+    let from = units.iter().map(bars::PhaseBar::start).fold(f64::INFINITY, f64::min);
+    let to = units.iter().map(bars::PhaseBar::end).fold(0.0, f64::max);
+    let (left, right) = (clock(from), clock(to));
+    let bar = bars::bar_columns(page.columns());
+    let room = bar.saturating_sub(left.len());
+    page.styled_line(
+        Tone::Dim,
+        &format!("  {:<14} {:>7} {:>11}  {left}{right:>room$}", "node or group", "start", "duration"),
+        "",
+    );
+    let shown = |index: usize, open: bool| index < TIMELINE_ROWS || (open && index < TIMELINE_ROWS * 2);
+    let mut left_out = 0;
+    for (index, unit) in units.iter().enumerate() {
+        if shown(index, unit.open) { page.line(&unit.line((from, to), bar)) } else { left_out += 1 }
+    }
+    page.and_more("  ", left_out, "");
+    let used = |phase: &str| upgrade.steps.iter().any(|step| step.phase == phase);
+    let key: Vec<String> = PHASE_LETTERS
+        .iter()
+        .filter(|(phase, _)| used(phase))
+        .map(|(phase, letter)| format!("{letter}={}", bars::phase_with_meaning(phase)))
+        .collect();
+    page.paragraph("  phases: ", &key.join(", "));
+}
+
+fn print_control_plane(page: &mut Page, outcome: &Outcome) {
+    match &outcome.etcd {
+        None => page.heading("ETCD", "not observable (managed control plane)"),
+        Some(etcd) if etcd.quorum_breaks > 0 => {
+            let breaks = counted(etcd.quorum_breaks, "time");
+            page.heading("ETCD", &format!("quorum lost {breaks}, for {} in total", length(etcd.quorum_lost_s)));
+        }
+        Some(etcd) if etcd.min_margin <= 0 => {
+            page.heading("ETCD", "quorum kept, but at times one more member failure would have broken it")
+        }
+        Some(etcd) => {
+            let spare = counted(etcd.min_margin.unsigned_abs(), "member failure");
+            page.heading("ETCD", &format!("quorum kept; could always tolerate {spare}"));
+        }
+    }
+    if let Some(etcd) = &outcome.etcd {
+        page.line(&format!(
+            "  minimum members up: {}; leader elections: {}; time without a leader: {}",
+            etcd.min_members,
+            etcd.leader_changes,
+            length(etcd.no_leader_s)
+        ));
+    }
+    for restore in &outcome.restores {
+        page.line(&format!(
+            "  restored from a snapshot {} old: {} lost, {} dropped, {} restored, {} must register again",
+            length(restore.snapshot_age_s),
+            counted(restore.lost_writes, "write"),
+            counted(restore.pods_gone, "newer pod"),
+            counted(restore.pods_back, "deleted pod"),
+            counted(restore.nodes_gone, "node"),
+        ));
+    }
+    print_api_availability(page, &outcome.api);
+}
+
+fn print_api_availability(page: &mut Page, api: &ApiFigures) {
+    let (all, longest) = (length(api.unavailable_s), length(api.longest_gap_s));
+    let degraded = format!("degraded for {}: some API requests failed", length(api.degraded_s));
+    match (api.unavailable_s > 0.0, api.degraded_s > 0.0) {
+        (false, false) => page.heading("API", "always available"),
+        (false, true) => page.heading("API", &degraded),
+        (true, _) => page.heading("API", &format!("unavailable for {all} in total, longest outage {longest}")),
+    }
+    if api.unavailable_s > 0.0 && api.degraded_s > 0.0 {
+        page.line(&format!("  {degraded}"));
+    }
+    if api.errors > 0 {
+        page.line(&format!("  API clients saw {}", counted(api.errors, "error")));
+    }
+}
+
+fn print_pod_moves(page: &mut Page, outcome: &Outcome) {
+    let pods = &outcome.pods;
+    let most = match pods.max_moves_of_one {
+        0 => String::new(),
+        1 => "; no pod moved more than once".to_owned(),
+        2 => "; one pod moved twice".to_owned(),
+        n => format!("; one pod moved {n} times"),
+    };
+    page.heading("PODS", &format!("{}{most}", counted(pods.moves, "pod move")));
+    let mut fewest: Vec<(&String, u64)> = pods.min_ready.iter().map(|(app, &ready)| (app, ready)).collect();
+    fewest.cold_sort_by_key(|&(app, ready)| (ready, app));
+    let shown: Vec<String> =
+        fewest.iter().take(WORKLOADS_MAX).map(|(app, ready)| format!("{} {ready}", escaped(app))).collect();
+    if !shown.is_empty() {
+        page.paragraph("  minimum ready pods: ", &shown.join(", "));
+        page.and_more("  ", fewest.len().saturating_sub(WORKLOADS_MAX), " workloads");
+    }
+    if outcome.pdb_violations > 0 {
+        page.line(&format!(
+            "  PodDisruptionBudgets violated by pod deletions: {}",
+            counted(outcome.pdb_violations, "time")
+        ));
+    }
+    if outcome.skew_violations > 0 {
+        let pairs = counted(outcome.skew_violations, "connection");
+        page.line(&format!("  version skew policy violated by {pairs}"));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::collection::{btree_map, vec};
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::report::safe::columns;
+    use crate::report::tests::fixtures;
+    use crate::sim::outcome::{Reason, Remark, Share, Step};
+
+    fn render_plain(outcome: &Outcome) -> String {
+        render(outcome, Some(&fixtures::small_trace()), &Style::default())
+    }
+
+    #[test]
+    fn a_refuted_run_reads_as_agreed() {
+        insta::assert_snapshot!(render_plain(&fixtures::refuted()));
+    }
+
+    #[test]
+    fn a_run_that_holds_reads_as_agreed() {
+        insta::assert_snapshot!(render_plain(&fixtures::holds()));
+    }
+
+    #[test]
+    fn stalled_upgrade_reports_the_blocking_pdb() {
+        let page = render_plain(&fixtures::stalled());
+        assert!(page.starts_with("✗ REFUTED: the upgrade stalled\n"), "{page}");
+        assert!(page.contains("blocked by: PodDisruptionBudget db blocks eviction of pod db-0"), "{page}");
+        assert!(page.contains("  16:06.000 tool output: error when evicting pod \"db-0\""), "{page}");
+        assert!(page.contains("\n  and 27 more lines of tool output\n"), "{page}");
+    }
+
+    #[test]
+    fn the_verdict_and_the_next_step_fit_the_first_screen() {
+        for outcome in [fixtures::holds(), fixtures::refuted(), fixtures::stalled()] {
+            let page = render_plain(&outcome);
+            let lines: Vec<&str> = page.lines().collect();
+            let next = lines.iter().position(|line| *line == "NEXT").expect("there is a next step");
+            let end = next + lines[next..].iter().position(|line| line.is_empty()).expect("it ends");
+            assert!(end <= 24, "{page}");
+        }
+    }
+
+    #[test]
+    fn layout_adapts_to_terminal_width_and_to_file_output() {
+        let style = Style::default();
+        let width = |read: Read| {
+            let page = render_for(&fixtures::refuted(), Some(&fixtures::small_trace()), &style, read);
+            // Skip the final command, which is wrapped at its own fixed width.
+            let own = page.lines().take_while(|line| !line.starts_with("reproduce"));
+            own.map(columns).max().unwrap_or_default()
+        };
+        assert!(width(Read::Window(120)) > 100 && width(Read::Window(120)) <= 120);
+        assert!(width(Read::Window(60)) <= 60);
+        let page = render_for(&fixtures::refuted(), None, &style, Read::File);
+        assert!(page.contains("\nreproduce, in this folder: rollproof run "), "{page}");
+    }
+
+    #[test]
+    fn a_managed_control_plane_is_called_not_observable() {
+        let mut outcome = fixtures::holds();
+        outcome.etcd = None;
+        assert!(render_plain(&outcome).contains("ETCD  not observable (managed control plane)\n"));
+    }
+
+    #[test]
+    fn long_node_list_ends_with_the_number_omitted() {
+        let (outcome, trace) = fixtures::large_cluster();
+        let page = render(&outcome, Some(&trace), &Style::default());
+        assert!(page.contains("\n  and 491 more\n"), "{page}");
+        assert!(page.lines().count() < 80, "{page}");
+    }
+
+    #[test]
+    fn colour_is_opt_in_and_does_not_change_the_text() {
+        let outcome = fixtures::refuted();
+        let colored = render(&outcome, None, &Style { color: true, ..Style::default() });
+        let page = render(&outcome, None, &Style::default());
+        assert!(!page.contains('\u{1b}'));
+        assert!(colored.starts_with("\u{1b}["), "{colored:?}");
+        assert_eq!(strip_colors(&colored), page);
+    }
+
+    /// Removes ANSI colour sequences.
+    fn strip_colors(text: &str) -> String {
+        let mut parts = text.split('\u{1b}');
+        let first = parts.next().unwrap_or_default().to_owned();
+        parts.fold(first, |all, part| all + part.split_once('m').map_or("", |(_, rest)| rest))
+    }
+
+    /// Generates names that include control characters and arbitrary Unicode.
+    fn any_name() -> impl Strategy<Value = String> {
+        prop_oneof!["[a-z-]{1,12}", "\\PC{0,120}", any::<String>(), Just("\u{1b}[2J\u{202e}\u{2028}\r\n".repeat(9))]
+    }
+
+    fn any_seconds() -> impl Strategy<Value = f64> {
+        prop_oneof![0.0..4000.0, any::<f64>()]
+    }
+
+    prop_compose! {
+        fn hostile()(
+            names in vec(any_name(), 8), numbers in vec(any::<u64>(), 8), times in vec(any_seconds(), 10),
+            causes in btree_map(any_name(), any::<u64>(), 0..5),
+            steps in vec((any_name(), any_name(), any_seconds(), proptest::option::of(any_seconds())), 0..40),
+            chain in vec(any_name(), 0..12), base in 0..3_usize,
+        ) -> Outcome {
+            let mut outcome = [fixtures::holds, fixtures::refuted, fixtures::stalled][base]();
+            outcome.scenario.name = names[0].clone();
+            outcome.strategy = names[1].clone();
+            outcome.seed = numbers[0];
+            outcome.upgrade.blocker = Some(names[2].clone());
+            outcome.upgrade.remarks = vec![Remark { at_s: times[9], text: names[7].clone() }];
+            outcome.upgrade.seconds = times[0];
+            outcome.sim_seconds = times[1];
+            let step = |(unit, phase, start_s, end_s)| Step { unit, phase, start_s, end_s };
+            outcome.upgrade.steps = steps.into_iter().map(step).collect();
+            outcome.reasons =
+                vec![Reason { law: names[3].clone(), at_s: times[2], message: names[4].clone(), cause: chain }; 7];
+            let requests = &mut outcome.requests;
+            (requests.sent, requests.lost) = (numbers[1], numbers[2]);
+            (requests.expected_lost, requests.exposed_s, requests.longest_outage_s) = (times[3], times[4], times[5]);
+            let share = Share { lost: numbers[3], exposed_s: times[6], by_cause: causes.clone(), ..Share::default() };
+            requests.by_app.insert(names[5].clone(), share.clone());
+            requests.by_client.extend([(names[6].clone(), share), (names[7].clone(), Share::default())]);
+            requests.by_cause = causes;
+            requests.latency_s.max = times[7];
+            outcome.pods.min_ready.insert(names[5].clone(), numbers[4]);
+            outcome.cost.extra_node_hours = times[8].abs().min(1e12);
+            outcome.pdb_violations = numbers[5];
+            outcome
+        }
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(crate::base::proptest_cases(64)))]
+
+        #[test]
+        fn lines_fit_80_columns_and_control_characters_are_escaped(outcome in hostile()) {
+            let page = render(&outcome, None, &Style::default());
+            for line in page.lines() {
+                prop_assert!(columns(line) <= 80, "{} columns: {line}", columns(line));
+            }
+            let raw = |c: char| (c.is_control() && c != '\n') || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2028}' | '\u{2029}');
+            prop_assert!(!page.contains(raw), "{page:?}");
+            prop_assert!(page.contains("reproduce: rollproof run "));
+        }
+    }
+}

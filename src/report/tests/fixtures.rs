@@ -1,0 +1,327 @@
+//! Test fixtures: synthetic runs of a six-node cluster and a 500-node cluster. The numbers are plausible but not
+//! simulated.
+
+use std::collections::BTreeMap;
+
+use crate::base::{Id, Span, Time, Version};
+use crate::observe::trace::{Record, Trace};
+use crate::sim::Outcome;
+use crate::sim::outcome::*;
+use crate::world::ids::{AppId, GroupId, MasterId, NodeId, PodId};
+use crate::world::messages::fact::{Fact, Loss};
+use crate::world::store::NodeReady;
+
+const OLD_VERSION: Version = Version::new(1, 14, 10);
+const NEW_VERSION: Version = Version::new(1, 15, 7);
+
+/// The upgrade phases of a control-plane node and of a worker, with their durations in seconds.
+const CONTROL_PLANE_PHASES: [(&str, f64); 6] =
+    [("cordoned", 1.0), ("draining", 8.0), ("transition", 46.0), ("booting", 118.0), ("joining", 64.0), ("gate", 34.0)];
+const WORKER_PHASES: [(&str, f64); 7] = [
+    ("cordoned", 1.0),
+    ("draining", 72.0),
+    ("detaching", 14.0),
+    ("transition", 44.0),
+    ("booting", 112.0),
+    ("joining", 38.0),
+    ("gate", 21.0),
+];
+
+/// When the upgrade of each node of the six-node cluster starts, in seconds.
+const START_TIMES: [f64; 6] = [30.0, 331.0, 632.0, 934.0, 1247.0, 1560.0];
+
+fn steps(unit: &str, start: f64, phases: &[(&str, f64)]) -> Vec<Step> {
+    let mut at = start;
+    let mut steps = Vec::new();
+    for &(phase, length) in phases {
+        let (unit, phase) = (unit.to_owned(), phase.to_owned());
+        steps.push(Step { unit, phase, start_s: at, end_s: Some(at + length) });
+        at += length;
+    }
+    steps
+}
+
+fn small_cluster_steps() -> Vec<Step> {
+    let labels = ["master-1", "master-2", "master-3", "nodes-1", "nodes-2", "nodes-3"];
+    let unit = |(index, label): (usize, &&str)| {
+        steps(label, START_TIMES[index], if index < 3 { &CONTROL_PLANE_PHASES } else { &WORKER_PHASES })
+    };
+    labels.iter().enumerate().flat_map(unit).collect()
+}
+
+/// The outcome of an upgrade that completes without losing requests.
+pub(crate) fn holds() -> Outcome {
+    let sent = 1_204_331;
+    Outcome {
+        schema: 1,
+        scenario: ScenarioId { name: "book-ch18".to_owned(), hash: "3f9a52c07be14d88".to_owned() },
+        model_version: "1".to_owned(),
+        seed: 1,
+        strategy: "kops-1.15".to_owned(),
+        presets: Vec::new(),
+        never_struck: Vec::new(),
+        faults_fired: Vec::new(),
+        existing_problems: Vec::new(),
+        scaled_to_zero: Vec::new(),
+        impact: Default::default(),
+        verdict: Verdict::Holds,
+        reasons: Vec::new(),
+        findings: Vec::new(),
+        safe_workloads: Vec::new(),
+        workloads: BTreeMap::new(),
+        caveats: crate::sim::caveats::Caveats::default(),
+        next: Vec::new(),
+        next_command: Vec::new(),
+        upgrade: Upgrade {
+            result: UpgradeResult::Completed,
+            seconds: 1832.0,
+            blocker: None,
+            outdated_nodes: 0,
+            rolled_back: false,
+            rollback_s: None,
+            maintenance_windows: None,
+            steps: small_cluster_steps(),
+            remarks: Vec::new(),
+            pdb_block: None,
+        },
+        requests: Requests {
+            sent,
+            ok: sent - 3,
+            in_flight: 3,
+            attempts: sent,
+            by_app: BTreeMap::from([(
+                "web".to_owned(),
+                Share { sent, ok: sent - 3, in_flight: 3, ..Share::default() },
+            )]),
+            latency_s: Latency { p50: 0.021, p99: 0.094, max: 0.61 },
+            ..Requests::default()
+        },
+        etcd: Some(EtcdFigures { leader_changes: 2, no_leader_s: 2.4, min_members: 2, ..EtcdFigures::default() }),
+        restores: Vec::new(),
+        api: ApiFigures { degraded_s: 31.0, errors: 14, ..ApiFigures::default() },
+        probes: BTreeMap::new(),
+        pods: PodFigures {
+            moves: 9,
+            max_moves_of_one: 2,
+            min_ready: BTreeMap::from([("web".to_owned(), 4), ("db".to_owned(), 2)]),
+        },
+        cost: Cost::default(),
+        peak_extra_nodes: 0,
+        extra_cost: None,
+        final_nodes: Vec::new(),
+        skew_violations: 0,
+        pdb_violations: 0,
+        events: 48_211,
+        sim_seconds: 1900.0,
+        digest: "0123456789abcdef0123456789abcdef".to_owned(),
+    }
+}
+
+/// The outcome of the same upgrade without a preStop hook, which loses requests.
+pub(crate) fn refuted() -> Outcome {
+    let mut outcome = holds();
+    let by_cause = BTreeMap::from([("refused".to_owned(), 38), ("reset".to_owned(), 3)]);
+    outcome.verdict = Verdict::Refuted;
+    outcome.reasons = vec![Reason {
+        law: "no-exposure".to_owned(),
+        at_s: 963.31,
+        message: "Requests of web/new could be refused by web-2 for 1.204 s: its process had closed its port, and \
+                  nodes-2 and nodes-3 still sent to it."
+            .to_owned(),
+        cause: [
+            "934.000 s drain of nodes-1",
+            "935.000 s evict web-2",
+            "935.012 s web-2: SIGTERM",
+            "935.013 s web-2: port closed",
+            "935.310 s first refused request",
+        ]
+        .map(str::to_owned)
+        .into(),
+    }];
+    let requests = &mut outcome.requests;
+    requests.lost = 41;
+    requests.ok -= 41;
+    requests.expected_lost = 40.2;
+    requests.exposed_s = 12.3;
+    requests.longest_outage_s = 0.4;
+    requests.by_cause = by_cause.clone();
+    let web = requests.by_app.get_mut("web").expect("there is such an app");
+    *web = Share { ok: web.ok - 41, lost: 41, exposed_s: 12.3, by_cause, ..web.clone() };
+    outcome
+}
+
+/// The outcome of an upgrade whose drain is blocked forever by a PodDisruptionBudget.
+pub(crate) fn stalled() -> Outcome {
+    let mut outcome = holds();
+    outcome.verdict = Verdict::Refuted;
+    outcome.upgrade.result = UpgradeResult::Stalled;
+    outcome.upgrade.pdb_block = Some(PdbBlock::Exhausted);
+    outcome.upgrade.blocker =
+        Some("PodDisruptionBudget db blocks eviction of pod db-0 (1 of 1 healthy, 1 needed)".to_owned());
+    let text = "error when evicting pod \"db-0\" (will retry after 5s)".to_owned();
+    outcome.upgrade.remarks =
+        (0..30_u32).map(|n| Remark { at_s: 966.0 + 5.0 * f64::from(n), text: text.clone() }).collect();
+    outcome.upgrade.steps.truncate(20);
+    if let Some(last) = outcome.upgrade.steps.last_mut() {
+        last.end_s = None;
+    }
+    let (law, message) = ("completion".to_owned(), "The drain of nodes-1 waits for a budget for ever.".to_owned());
+    outcome.reasons = vec![Reason { law, at_s: 1534.0, message, cause: vec!["935.000 s drain of nodes-1".to_owned()] }];
+    outcome
+}
+
+/// Builds a synthetic trace.
+struct TraceBuilder {
+    trace: Trace,
+}
+
+impl TraceBuilder {
+    fn record(&mut self, seconds: f64, fact: Fact) {
+        let at = Time::from_nanos((seconds * 1e9) as u64);
+        self.trace.records.push(Record { at, event: 0, fact });
+    }
+
+    fn add_node(&mut self, label: String, master: Option<MasterId>, version: Version) -> NodeId {
+        self.trace.names.master_of.push(master);
+        self.trace.versions.push(version);
+        self.trace.names.nodes.push(label)
+    }
+
+    fn add_pod(&mut self, app: AppId, ordinal: usize) -> PodId {
+        let label = format!("{}-{ordinal}", self.trace.names.apps[app]);
+        self.trace.names.app_of.push(app);
+        self.trace.names.pods.push(label)
+    }
+
+    /// Records the replacement of a node. `start` and the phase durations are in seconds.
+    fn replace_node(&mut self, old: NodeId, start: f64, phases: &[(&str, f64)]) {
+        let end = |name: &str| {
+            let at = phases.iter().position(|&(phase, _)| phase == name).unwrap_or_default();
+            start + phases[..=at].iter().map(|&(_, length)| length).sum::<f64>()
+        };
+        let label = format!("{}.1", self.trace.names.nodes[old]);
+        let new = self.add_node(label, self.trace.names.master_of[old], NEW_VERSION);
+        let transition = end("transition");
+        self.record(transition - 30.0, Fact::MachineStopping { node: old });
+        self.record(transition - 12.0, Fact::NodeReadyIs { node: old, ready: NodeReady::False });
+        self.record(transition - 10.0, Fact::MachineOff { node: old });
+        self.record(transition - 2.0, Fact::NodeDeleted { node: old });
+        self.record(transition, Fact::MachineLaunched { node: new });
+        self.record(end("booting"), Fact::MachineUp { node: new });
+        self.record(end("booting") + 2.0, Fact::NodeRegistered { node: new, version: NEW_VERSION });
+        self.record(end("booting") + 2.0, Fact::NodeReadyIs { node: new, ready: NodeReady::False });
+        self.record(end("joining"), Fact::NodeReadyIs { node: new, ready: NodeReady::True });
+        if self.trace.names.master_of[old].is_some() {
+            self.record(transition - 12.0, Fact::QuorumIs { up: 2, voters: 3 });
+            self.record(transition - 14.0, Fact::ApiServes { answering: 2, in_rotation: 3 });
+            self.record(transition - 4.0, Fact::ApiServes { answering: 2, in_rotation: 2 });
+            self.record(end("joining") - 20.0, Fact::QuorumIs { up: 3, voters: 3 });
+            self.record(end("joining") - 5.0, Fact::ApiServes { answering: 3, in_rotation: 3 });
+        }
+    }
+
+    /// Records the eviction of a pod and the start of its replacement.
+    fn move_pod(&mut self, old: PodId, at: f64) {
+        let app = self.trace.names.app_of[old];
+        let new = self.add_pod(app, self.trace.names.pods.len());
+        self.record(at, Fact::PodDeleting { pod: old });
+        self.record(at + 0.1, Fact::PodCreated { pod: new });
+        self.record(at + 24.0, Fact::PodReady { pod: new, ready: true });
+        self.record(at + 31.0, Fact::PodGone { pod: old });
+    }
+
+    fn finish(mut self, end: f64) -> Trace {
+        self.trace.records.sort_by_key(|record| record.at);
+        self.trace.end = Time::from_nanos((end * 1e9) as u64);
+        self.trace
+    }
+}
+
+fn build_small_trace(lossy: bool) -> Trace {
+    let mut sketch = TraceBuilder { trace: Trace { masters: 3, ..Trace::default() } };
+    let mut nodes = Vec::new();
+    for index in 0..3 {
+        nodes.push(sketch.add_node(format!("master-{}", index + 1), Some(MasterId(index)), OLD_VERSION));
+    }
+    for index in 0..3 {
+        nodes.push(sketch.add_node(format!("nodes-{}", index + 1), None, OLD_VERSION));
+    }
+    let web = sketch.trace.names.apps.push("web".to_owned());
+    let db = sketch.trace.names.apps.push("db".to_owned());
+    let group = sketch.trace.names.groups.push("web/new".to_owned());
+    let pods: Vec<PodId> = (0..6).map(|ordinal| sketch.add_pod(web, ordinal)).collect();
+    let stores: Vec<PodId> = (0..3).map(|ordinal| sketch.add_pod(db, ordinal)).collect();
+    for (index, &node) in nodes.iter().enumerate() {
+        sketch.replace_node(node, START_TIMES[index], if index < 3 { &CONTROL_PLANE_PHASES } else { &WORKER_PHASES });
+    }
+    for (index, pair) in pods.chunks(2).enumerate() {
+        let start = START_TIMES[index + 3];
+        sketch.move_pod(pair[0], start + 1.0);
+        sketch.move_pod(pair[1], start + 12.0);
+        sketch.move_pod(stores[index], start + 30.0);
+        if lossy {
+            record_loss(&mut sketch, group, pair[0], start + 1.3, Loss::Refused, 14 + 2 * index as u64);
+            record_loss(&mut sketch, group, pair[1], start + 12.4, Loss::Reset, 3);
+        }
+    }
+    if lossy {
+        sketch.record(690.0, Fact::QuorumIs { up: 1, voters: 3 });
+        sketch.record(712.0, Fact::ApiServes { answering: 0, in_rotation: 2 });
+        sketch.record(744.0, Fact::QuorumIs { up: 2, voters: 3 });
+        sketch.record(746.0, Fact::ApiServes { answering: 2, in_rotation: 2 });
+        record_loss(&mut sketch, group, stores[0], 1010.0, Loss::BlackHole, 22);
+    }
+    sketch.finish(1900.0)
+}
+
+fn record_loss(sketch: &mut TraceBuilder, group: GroupId, pod: PodId, at: f64, loss: Loss, count: u64) {
+    let pod = Some(pod);
+    let since = Time::from_nanos((at * 1e9) as u64);
+    sketch.record(at + 1.0, Fact::RequestsLost { group, pod, loss, count, since });
+    sketch.record(at + 1.2, Fact::Exposed { group, pod, loss, lasting: Span::millis(1_200) });
+}
+
+/// The trace of three control-plane nodes and three workers that are replaced one at a time without request loss.
+pub(crate) fn small_trace() -> Trace {
+    build_small_trace(false)
+}
+
+/// Like `small_trace`, but with lost requests and a temporary loss of etcd quorum.
+pub(crate) fn lossy_trace() -> Trace {
+    build_small_trace(true)
+}
+
+/// The outcome and trace of upgrading three control-plane nodes and 500 workers in two pools, five workers at a time.
+pub(crate) fn large_cluster() -> (Outcome, Trace) {
+    let mut sketch = TraceBuilder { trace: Trace { masters: 3, ..Trace::default() } };
+    let mut outcome = refuted();
+    outcome.scenario.name = "fleet-500".to_owned();
+    outcome.upgrade.steps.truncate(18);
+    let masters: Vec<NodeId> = (0..3)
+        .map(|index| sketch.add_node(format!("master-{}", index + 1), Some(MasterId(index)), OLD_VERSION))
+        .collect();
+    let label =
+        |index: usize| if index < 380 { format!("web-{}", index + 1) } else { format!("batch-{}", index - 379) };
+    let nodes: Vec<NodeId> = (0..500).map(|index| sketch.add_node(label(index), None, OLD_VERSION)).collect();
+    for (index, &node) in masters.iter().enumerate() {
+        sketch.replace_node(node, START_TIMES[index], &CONTROL_PLANE_PHASES);
+    }
+    let apps: Vec<AppId> =
+        ["web", "search", "cart", "mail", "login"].map(|app| sketch.trace.names.apps.push(app.to_owned())).into();
+    let group = sketch.trace.names.groups.push("web/new".to_owned());
+    let pods: Vec<PodId> = (0..1000).map(|index| sketch.add_pod(apps[index % 5], index)).collect();
+    for (index, &node) in nodes.iter().enumerate() {
+        let start = 934.0 + (index / 5) as f64 * 310.0 + (index % 5) as f64 * 7.0;
+        sketch.replace_node(node, start, &WORKER_PHASES);
+        outcome.upgrade.steps.extend(steps(&label(index), start, &WORKER_PHASES));
+        sketch.move_pod(pods[2 * index], start + 1.0);
+        sketch.move_pod(pods[2 * index + 1], start + 12.0);
+        if index % 60 == 7 {
+            record_loss(&mut sketch, group, pods[2 * index], start + 1.3, Loss::Refused, 3 + index as u64 % 11);
+        }
+    }
+    outcome.upgrade.seconds = 31_900.0;
+    outcome.sim_seconds = 32_000.0;
+    debug_assert_eq!(nodes[0].index(), 3);
+    (outcome, sketch.finish(32_000.0))
+}

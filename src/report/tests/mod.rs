@@ -1,0 +1,3 @@
+//! Test data that the reports share.
+
+pub(super) mod fixtures;

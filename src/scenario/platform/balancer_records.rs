@@ -1,0 +1,410 @@
+//! Presets for how clients reach the API servers: a load balancer, DNS records or a virtual IP.
+
+use crate::config::{Kind, Setting};
+use crate::scenario::settings::record::{count, dist, estimate, flag, period, setting, span, table};
+use crate::scenario::settings::section::{Presets, Section};
+
+/// Defaults, with their sources, for how a load balancer retries a connection that a target refuses or ignores.
+pub(crate) struct RetryDefaults {
+    pub(crate) next_tries: &'static str,
+    pub(crate) tries_source: &'static str,
+    pub(crate) connect_timeout: &'static str,
+    pub(crate) timeout_source: &'static str,
+}
+
+/// AWS documents that a Classic ELB retries, but not how often or after what timeout.
+pub(crate) const ELB_RETRY: RetryDefaults = RetryDefaults {
+    next_tries: "2",
+    tries_source: "AWS Classic Load Balancers user guide, BackendConnectionErrors: failed connections are retried, so \
+        errors can outnumber requests; the retry count is rollproof's estimate",
+    connect_timeout: "\"4s\"",
+    timeout_source: estimate!(
+        "a Classic ELB's connect timeout is shorter than that of polling clients, which saw no errors while \
+         instances behind it rebooted"
+    ),
+};
+pub(crate) const NLB_RETRY: RetryDefaults = RetryDefaults {
+    next_tries: "0",
+    tries_source: "AWS Network Load Balancers user guide: all packets of a flow go to the target chosen by the flow \
+        hash",
+    connect_timeout: "\"4s\"",
+    timeout_source: "rollproof's choice: the connect timeout is copied from the Classic ELB, and matters only if \
+                     `next_tries` is above 0",
+};
+
+/// Defines the `next_tries` and `connect_timeout` settings with the given defaults.
+pub(crate) const fn retry_settings(own: &RetryDefaults) -> [Setting; 2] {
+    [
+        count(
+            ("next_tries", "tries"),
+            (0, 100),
+            own.next_tries,
+            "Number of other targets that the load balancer tries when a connection is refused or times out. \
+             Requests that were already sent are not retried.",
+            own.tries_source,
+        ),
+        period(
+            "connect_timeout",
+            own.connect_timeout,
+            "How long the load balancer waits for a connection to a target before it tries the next one (see \
+             `next_tries`).",
+            own.timeout_source,
+        ),
+    ]
+}
+
+/// The presets for `[cluster.control_plane.load_balancer]`.
+pub(crate) static API_BALANCERS: Presets = Presets {
+    about: "The load balancer in front of the API servers. All API clients use it, except processes on control-plane \
+         nodes.",
+    all: &[&ELB_CLASSIC, &NLB, &HAPROXY, &NO_BALANCER, &KUBE_VIP, &KEEPALIVED, &TALOS_VIP],
+    source: "kops release-1.18 pkg/model/awsmodel/api_loadbalancer.go: a Classic ELB",
+};
+
+/// The defaults of one API load balancer preset, as TOML values, and their sources.
+struct ApiBalancerDefaults {
+    source: &'static str,
+    balance: &'static str,
+    balance_source: &'static str,
+    check: &'static str,
+    interval: &'static str,
+    timeout: &'static str,
+    threshold: &'static str,
+    connect_retry: &'static str,
+    retry: RetryDefaults,
+    propagation: &'static str,
+    propagation_source: &'static str,
+    deregistration: &'static str,
+    lease: &'static str,
+    lease_source: &'static str,
+    on_down: &'static str,
+    fail_open: &'static str,
+}
+
+/// The source cited for `lease` in presets that have no virtual IP.
+const NO_LEASE: &str =
+    "rollproof's choice: the lease duration is unused for this load balancer, because only a virtual IP has a lease";
+
+const fn api_settings(own: &ApiBalancerDefaults) -> [Setting; 14] {
+    let source = own.source;
+    let [next_tries, connect_timeout] = retry_settings(&own.retry);
+    let [propagation, deregistration, lease] = delay_settings(own);
+    [
+        setting(
+            "balance",
+            Kind::Choice(&["random", "round-robin", "held", "preferred"]),
+            own.balance,
+            "How new connections are assigned to healthy API servers: `random` or `round-robin`; `held`: all go to \
+             the node that holds the virtual IP; `preferred`: like `held`, but the first healthy control-plane node \
+             takes the IP back.",
+            own.balance_source,
+        ),
+        setting(
+            "check",
+            Kind::Choice(&["tcp", "healthz", "readyz"]),
+            own.check,
+            "Health check for API servers: a TCP connection, /healthz or /readyz. Only /readyz starts failing at \
+             SIGTERM.",
+            source,
+        ),
+        period("interval", own.interval, "Interval between health checks of each API server.", source),
+        period("timeout", own.timeout, "Time after which an unanswered health check counts as failed.", source),
+        count(
+            ("unhealthy_threshold", "failures"),
+            (1, 100),
+            own.threshold,
+            "Consecutive failed health checks before an API server is marked unhealthy.",
+            source,
+        ),
+        count(
+            ("healthy_threshold", "successes"),
+            (1, 100),
+            own.threshold,
+            "Consecutive successful health checks before an API server is marked healthy.",
+            source,
+        ),
+        span(
+            "connect_retry",
+            own.connect_retry,
+            "How long the load balancer retries an API server that refuses connections before the client gets the \
+             error.",
+            source,
+        ),
+        next_tries,
+        connect_timeout,
+        propagation,
+        deregistration,
+        lease,
+        setting(
+            "on_down",
+            Kind::Choice(&["keep", "cut"]),
+            own.on_down,
+            "Whether the load balancer keeps (`keep`) or closes (`cut`) open connections to an API server that is \
+             marked unhealthy.",
+            source,
+        ),
+        flag(
+            "fail_open",
+            own.fail_open,
+            "Whether new connections are sent to any API server, instead of being refused, when all are marked \
+             unhealthy.",
+            source,
+        ),
+    ]
+}
+
+/// Defines the settings for how long a change in health or registration takes to affect new connections.
+const fn delay_settings(own: &ApiBalancerDefaults) -> [Setting; 3] {
+    [
+        dist(
+            "propagation",
+            own.propagation,
+            "Delay between a change in an API server's health status and its effect on new connections.",
+            own.propagation_source,
+        ),
+        dist(
+            "deregistration",
+            own.deregistration,
+            "Time from a deregistration request until the API server gets no new connections. For a virtual IP: time \
+             from the holder's graceful shutdown until another node takes over.",
+            own.propagation_source,
+        ),
+        dist(
+            "lease",
+            own.lease,
+            "How long a virtual IP stays with an unresponsive control-plane node before another node can take it over.",
+            own.lease_source,
+        ),
+    ]
+}
+
+static ELB_CLASSIC: Section = Section {
+    entry: &table(
+        "elb-classic",
+        "An AWS Classic Load Balancer (ELB), as configured by kOps up to 1.18.",
+        &ELB_CLASSIC_SETTINGS,
+        &[KOPS_ELB],
+    ),
+    optionals: &[],
+};
+const KOPS_ELB: &str = "kops release-1.18 pkg/model/awsmodel/api_loadbalancer.go";
+static ELB_CLASSIC_SETTINGS: [Setting; 14] = api_settings(&ApiBalancerDefaults {
+    source: KOPS_ELB,
+    balance: "\"random\"",
+    balance_source: "AWS Classic Load Balancers user guide: each load balancer node runs its own round robin for TCP \
+        connections",
+    check: "\"tcp\"",
+    interval: "\"10s\"",
+    timeout: "\"5s\"",
+    threshold: "2",
+    connect_retry: "\"0s\"",
+    retry: ELB_RETRY,
+    propagation: "{ uniform = [\"1s\", \"3s\"] }",
+    propagation_source: estimate!("a Classic ELB applies health and registration changes within seconds"),
+    deregistration: "{ uniform = [\"1s\", \"5s\"] }",
+    lease: "\"0s\"",
+    lease_source: NO_LEASE,
+    on_down: "\"keep\"",
+    fail_open: "false",
+});
+
+static NLB: Section = Section {
+    entry: &table(
+        "nlb",
+        "An AWS Network Load Balancer (NLB), as configured by current kOps releases.",
+        &NLB_SETTINGS,
+        &[KOPS_NLB, "aws/containers-roadmap issue 470", "kubernetes-sigs/cluster-api-provider-aws issue 5475"],
+    ),
+    optionals: &[],
+};
+const KOPS_NLB: &str = "kops pkg/model/awsmodel/api_loadbalancer.go; AWS NLB documentation";
+static NLB_SETTINGS: [Setting; 14] = api_settings(&ApiBalancerDefaults {
+    source: KOPS_NLB,
+    balance: "\"random\"",
+    balance_source: "AWS Network Load Balancers user guide: targets are chosen by flow hash",
+    check: "\"tcp\"",
+    interval: "\"10s\"",
+    timeout: "\"10s\"",
+    threshold: "2",
+    connect_retry: "\"0s\"",
+    retry: NLB_RETRY,
+    propagation: "{ uniform = [\"30s\", \"40s\"] }",
+    propagation_source: "aws/containers-roadmap issue 470: traffic continues for 30 to 40 s after a target is marked \
+        unhealthy, and about 120 s after deregistration",
+    deregistration: "{ uniform = [\"100s\", \"140s\"] }",
+    lease: "\"0s\"",
+    lease_source: NO_LEASE,
+    on_down: "\"cut\"",
+    fail_open: "true",
+});
+
+static HAPROXY: Section = Section {
+    entry: &table(
+        "haproxy",
+        "HAProxy with a /readyz health check. It closes the sessions of an API server that is marked down.",
+        &HAPROXY_SETTINGS,
+        &[HAPROXY_DOC],
+    ),
+    optionals: &[],
+};
+const HAPROXY_DOC: &str =
+    "HAProxy 2.6 configuration manual: inter 2s, 3 retries 1 s apart; fall 2, on-marked-down shutdown-sessions";
+const HAPROXY_RETRY: RetryDefaults = RetryDefaults {
+    next_tries: "0",
+    tries_source: "HAProxy 2.6 configuration manual: all retries go to the same server without option redispatch",
+    connect_timeout: "\"5s\"",
+    timeout_source: "kubeadm docs/ha-considerations.md: timeout connect 5s",
+};
+static HAPROXY_SETTINGS: [Setting; 14] = api_settings(&ApiBalancerDefaults {
+    source: HAPROXY_DOC,
+    balance: "\"round-robin\"",
+    balance_source: "HAProxy 2.6 configuration manual, balance: roundrobin by default",
+    check: "\"readyz\"",
+    interval: "\"2s\"",
+    timeout: "\"2s\"",
+    threshold: "2",
+    connect_retry: "\"3s\"",
+    retry: HAPROXY_RETRY,
+    propagation: "\"0s\"",
+    propagation_source: HAPROXY_DOC,
+    deregistration: "\"0s\"",
+    lease: "\"0s\"",
+    lease_source: NO_LEASE,
+    on_down: "\"cut\"",
+    fail_open: "false",
+});
+
+static NO_BALANCER: Section = Section {
+    entry: &table(
+        "none",
+        "No load balancer: clients find API servers through DNS and cache the records for one minute.",
+        &NO_BALANCER_SETTINGS,
+        &[DNS],
+    ),
+    optionals: &[],
+};
+const DNS: &str = "kops dns-controller/pkg/dns/dnscontroller.go: DNS records have a TTL of 60 s";
+const GO_DIALER: &str =
+    "Go net.Dialer: tries each resolved address in turn, splitting a 30 s timeout over three control-plane nodes";
+const DNS_RETRY: RetryDefaults =
+    RetryDefaults { next_tries: "2", tries_source: GO_DIALER, connect_timeout: "\"10s\"", timeout_source: GO_DIALER };
+static NO_BALANCER_SETTINGS: [Setting; 14] = api_settings(&ApiBalancerDefaults {
+    source: DNS,
+    balance: "\"random\"",
+    balance_source: "DNS round robin: the order of the addresses changes with each response",
+    check: "\"tcp\"",
+    interval: "\"5s\"",
+    timeout: "\"5s\"",
+    threshold: "1",
+    connect_retry: "\"0s\"",
+    retry: DNS_RETRY,
+    propagation: "{ uniform = [\"0s\", \"60s\"] }",
+    propagation_source: DNS,
+    deregistration: "{ uniform = [\"0s\", \"60s\"] }",
+    lease: "\"0s\"",
+    lease_source: NO_LEASE,
+    on_down: "\"keep\"",
+    fail_open: "true",
+});
+
+static KUBE_VIP: Section = Section {
+    entry: &table(
+        "kube-vip",
+        "A kube-vip virtual IP, served by the control-plane node that holds a Kubernetes Lease.",
+        &KUBE_VIP_SETTINGS,
+        &[KUBE_VIP_LEASE],
+    ),
+    optionals: &[],
+};
+const KUBE_VIP_LEASE: &str = "kube-vip cmd/kube-vip.go and pkg/election: lease duration 15 s, renew deadline 10 s, \
+    retry period 2 s; the lease is released on graceful shutdown";
+const VIRTUAL_IP_RETRY: RetryDefaults = RetryDefaults {
+    next_tries: "0",
+    tries_source: "only one control-plane node serves a virtual IP at a time, so there is no other target to try",
+    connect_timeout: "\"4s\"",
+    timeout_source: "rollproof's choice: the connect timeout is copied from the Classic ELB, and matters only if \
+                     `next_tries` is above 0",
+};
+static KUBE_VIP_SETTINGS: [Setting; 14] = api_settings(&ApiBalancerDefaults {
+    source: "kube-vip renews its lease through the local API server every 2 s and gives up after 10 to 15 s",
+    balance: "\"held\"",
+    balance_source: KUBE_VIP_LEASE,
+    check: "\"healthz\"",
+    interval: "\"2s\"",
+    timeout: "\"2s\"",
+    threshold: "7",
+    connect_retry: "\"0s\"",
+    retry: VIRTUAL_IP_RETRY,
+    propagation: "{ uniform = [\"0s\", \"2400ms\"] }",
+    propagation_source: "client-go leaderelection: standby candidates retry every 2 s, with a jitter factor of 1.2",
+    deregistration: "{ uniform = [\"0s\", \"2400ms\"] }",
+    lease: "{ uniform = [\"13s\", \"17400ms\"] }",
+    lease_source: KUBE_VIP_LEASE,
+    on_down: "\"cut\"",
+    fail_open: "false",
+});
+
+static KEEPALIVED: Section = Section {
+    entry: &table(
+        "keepalived",
+        "A keepalived virtual IP whose check script queries the local API server. The first control-plane node has \
+         priority.",
+        &KEEPALIVED_SETTINGS,
+        &[KUBEADM_HA, VRRP],
+    ),
+    optionals: &[],
+};
+const KUBEADM_HA: &str =
+    "kubeadm docs/ha-considerations.md: a check every 3 s, fall 10, rise 2, priorities 101 and 100";
+const VRRP: &str = "RFC 5798: advertisements are 1 s apart; failover takes three missed ones plus the skew time (0.6 \
+    s at priority 100), or only the skew time if the holder resigns";
+static KEEPALIVED_SETTINGS: [Setting; 14] = api_settings(&ApiBalancerDefaults {
+    source: KUBEADM_HA,
+    balance: "\"preferred\"",
+    balance_source: KUBEADM_HA,
+    check: "\"healthz\"",
+    interval: "\"3s\"",
+    timeout: "\"3s\"",
+    threshold: "10",
+    connect_retry: "\"0s\"",
+    retry: VIRTUAL_IP_RETRY,
+    propagation: "{ uniform = [\"0s\", \"1s\"] }",
+    propagation_source: VRRP,
+    deregistration: "\"600ms\"",
+    lease: "{ uniform = [\"2600ms\", \"3600ms\"] }",
+    lease_source: VRRP,
+    on_down: "\"cut\"",
+    fail_open: "false",
+});
+
+static TALOS_VIP: Section = Section {
+    entry: &table(
+        "talos-vip",
+        "The Talos virtual IP, served by the control-plane node that wins an election in etcd.",
+        &TALOS_VIP_SETTINGS,
+        &[TALOS, "siderolabs/talos issue 7859"],
+    ),
+    optionals: &[],
+};
+const TALOS: &str = "siderolabs/talos internal/app/machined/pkg/controllers/network/operator/vip.go: the election \
+    uses a 60 s session, which a node gives up when etcd stops or its kube-apiserver static pod is gone";
+static TALOS_VIP_SETTINGS: [Setting; 14] = api_settings(&ApiBalancerDefaults {
+    source: "siderolabs/talos kubelet_static_pod.go: Talos polls the kubelet for its static pods every 15 s",
+    balance: "\"held\"",
+    balance_source: TALOS,
+    check: "\"tcp\"",
+    interval: "\"15s\"",
+    timeout: "\"1s\"",
+    threshold: "1",
+    connect_retry: "\"0s\"",
+    retry: VIRTUAL_IP_RETRY,
+    propagation: "{ uniform = [\"0s\", \"1s\"] }",
+    propagation_source: estimate!(
+        "the next elected node takes over the virtual IP and announces it by ARP within a second"
+    ),
+    deregistration: "{ uniform = [\"0s\", \"1s\"] }",
+    lease: "{ uniform = [\"40s\", \"60s\"] }",
+    lease_source: "etcd client concurrency.Session: a 60 s session is renewed every 20 s",
+    on_down: "\"cut\"",
+    fail_open: "false",
+});

@@ -1,0 +1,96 @@
+//! The cloud provider that a strategy implies, and its default instances, node groups and load balancers.
+
+use crate::config::{Table, ValueKind};
+use crate::strategy::managed::Provider;
+
+/// The key in `[cluster.control_plane]` that names the provider.
+pub(crate) const KEY: &str = "managed";
+pub(crate) const PROVIDERS: [(&str, Provider); 3] =
+    [("eks", Provider::Eks), ("gke", Provider::Gke), ("aks", Provider::Aks)];
+
+/// A cloud provider with a managed Kubernetes service.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Cloud {
+    Amazon,
+    /// EKS Auto Mode, in which AWS also manages the nodes and load balancers.
+    AutoMode,
+    Google,
+    Azure,
+}
+
+/// The name of a default preset, and the source cited for that default.
+pub(crate) type DefaultPreset = (&'static str, &'static str);
+
+const PROVIDER_DEFAULT_SOURCE: &str = "rollproof's choice: this preset is the default because it is the usual one on \
+                   the upgrade strategy's cloud provider";
+
+/// The value of `strategy.name` in a scenario's table.
+pub(crate) fn strategy_name(root: &Table) -> Option<&str> {
+    let ValueKind::Table(strategy) = &root.get("strategy")?.kind else { return None };
+    let ValueKind::String(name) = &strategy.get("name")?.kind else { return None };
+    Some(name)
+}
+
+/// Whether the strategy is a kOps one, which implies that kOps created the cluster.
+pub(crate) fn is_kops(root: &Table) -> bool {
+    strategy_name(root).is_some_and(|name| name.starts_with("kops"))
+}
+
+impl Cloud {
+    /// The cloud of the scenario's strategy, or else of the provider that runs its control plane.
+    pub(crate) fn of(root: &Table) -> Option<Cloud> {
+        let name = strategy_name(root)?;
+        match Provider::of_strategy(name).or_else(|| provider_in(root))? {
+            Provider::Eks if name.starts_with("eks-auto") => Some(Cloud::AutoMode),
+            Provider::Eks => Some(Cloud::Amazon),
+            Provider::Gke => Some(Cloud::Google),
+            Provider::Aks => Some(Cloud::Azure),
+            Provider::Other => None,
+        }
+    }
+
+    /// The default load balancer preset for a Service. `local` means externalTrafficPolicy Local.
+    pub(crate) const fn default_balancer(self, local: bool) -> DefaultPreset {
+        let preset = match (self, local) {
+            (Cloud::Amazon, _) => "elb-classic",
+            // Source: EKS user guide, "Use Service Annotations to configure Network Load Balancers".
+            (Cloud::AutoMode, _) => "nlb-ip",
+            (Cloud::Google, false) => "google",
+            (Cloud::Google, true) => "google-local",
+            (Cloud::Azure, _) => "azure",
+        };
+        (preset, PROVIDER_DEFAULT_SOURCE)
+    }
+
+    /// The default instance preset. Managed nodes boot from an image with all binaries preinstalled.
+    pub(crate) const fn default_instance(self) -> DefaultPreset {
+        let preset = match self {
+            Cloud::Amazon | Cloud::AutoMode => "ec2-image",
+            Cloud::Google => "gce",
+            Cloud::Azure => "azure",
+        };
+        (preset, PROVIDER_DEFAULT_SOURCE)
+    }
+
+    /// The default node group preset.
+    pub(crate) const fn default_group(self) -> DefaultPreset {
+        let preset = match self {
+            Cloud::Amazon => "managed-node-group",
+            Cloud::AutoMode => "auto-scaling-group",
+            Cloud::Google => "instance-group",
+            Cloud::Azure => "scale-set",
+        };
+        (preset, PROVIDER_DEFAULT_SOURCE)
+    }
+}
+
+/// The provider that a scenario names, for the defaults that are chosen before its `[cluster]` is read.
+fn provider_in(root: &Table) -> Option<Provider> {
+    let mut table = root;
+    for key in ["cluster", "control_plane"] {
+        let ValueKind::Table(inner) = &table.get(key)?.kind else { return None };
+        table = inner;
+    }
+    let ValueKind::String(name) = &table.get(KEY)?.kind else { return None };
+    PROVIDERS.into_iter().find(|(known, _)| known == name).map(|(_, provider)| provider)
+}

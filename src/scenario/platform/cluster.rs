@@ -1,0 +1,331 @@
+//! `[cluster]`: Kubernetes versions, the control plane, etcd and component latencies.
+
+use super::balancer_records::API_BALANCERS;
+use super::cloud;
+use super::layout::GroupKeys;
+use super::managed;
+use super::plane_records::{API_SERVER, CONTROL_PLANE, CONTROLLERS, ETCD_SECTION, ETCD_VERSION_SOURCE, TIMINGS};
+use super::pool::{group_spec, machine_spec};
+use super::pool_records::{CLOUD, MACHINES, NODE_GROUPS};
+use crate::base::{Span, Version};
+use crate::config::{Item, Place, Problem, Reader, Table, code};
+use crate::scenario::context::ReadContext;
+use crate::scenario::settings::section::{Fields, SelectedPreset};
+use crate::world::behaviour::NEWEST_MINOR;
+use crate::world::behaviour::etcd::of_kubernetes;
+use crate::world::spec::{
+    ApiBalancerSpec, ApiServerSpec, Balance, ControlPlaneSpec, ControllerLimits, ControllersSpec, EtcdSpec, Eviction,
+    HealthCheck, NodeGroupSpec, OnDown, Timings,
+};
+
+/// The parsed `[cluster]` table.
+pub(crate) struct Cluster {
+    pub(crate) control_plane: ControlPlaneSpec,
+    pub(crate) timings: Timings,
+    /// The maximum number of instances that the cloud account may run.
+    pub(crate) quota: Option<u32>,
+    pub(crate) given: ClusterLocations,
+    pub(crate) nodes: ControlPlaneKeys,
+    pub(crate) allows_pending: bool,
+}
+
+/// The keys of `[cluster.control_plane]` that are not stored in its spec, such as node labels and taints.
+pub(crate) struct ControlPlaneKeys {
+    pub(crate) keys: GroupKeys,
+    pub(crate) hidden: bool,
+    pub(crate) controller_limits: ControllerLimits,
+    pub(crate) managed: Option<managed::ManagedSetting>,
+}
+
+/// The source locations of `[cluster]` values, for messages from later checks.
+pub(crate) struct ClusterLocations {
+    pub(crate) replicas: Place,
+    /// The location of `version.to`.
+    pub(crate) target: Place,
+    /// Whether `version.from` and `version.to` are both present and valid.
+    pub(crate) versions: bool,
+}
+
+/// The default `shutdown_grace` with kOps 1.23 and later: 30 s, minus the 10 s reserved for critical pods.
+const KOPS_SHUTDOWN_GRACE: Span = Span::secs(20);
+
+/// Placeholder for a missing or invalid version, so that parsing can continue after the error is reported.
+const PLACEHOLDER_VERSION: Version = Version::new(1, 14, 0);
+
+/// Reads `[cluster]`. If it is absent, the caller has already reported that.
+pub(crate) fn read(lower: &mut ReadContext<'_>, item: &Item<'_>) -> Cluster {
+    let empty = Table::empty(item.place());
+    let mut cluster = item.table().unwrap_or_else(|| Reader::new(&empty, lower.problems));
+    let version = if item.is_table() { cluster.required("version") } else { cluster.optional("version") };
+    let (from, to, target, versions) = read_versions(lower, &version);
+    if lower.is_kops && from.at_least(1, 23) {
+        lower.shutdown_grace = KOPS_SHUTDOWN_GRACE;
+    }
+    let etcd = read_etcd(lower, &cluster.optional("etcd"), (from, to));
+    let plane = read_control_plane(lower, &cluster.optional("control_plane"), (from, to), etcd);
+    let (control_plane, nodes, replicas) = plane;
+    let timings = Fields::read_or_defaults(&TIMINGS, &cluster.optional("timings"));
+    lower.page.table("[cluster.timings]", &timings.lines());
+    let cloud = Fields::read_or_defaults(&CLOUD, &cluster.optional("cloud"));
+    lower.page.table("[cluster.cloud]", &cloud.lines());
+    let quota = cloud.optional("quota").map(|values| values.count("quota") as u32);
+    let allows_pending = cluster.optional("allow_pending_pods").bool().unwrap_or(false);
+    if allows_pending {
+        lower.page.table("[cluster]", &["allow_pending_pods = true".to_owned()]);
+    }
+    cluster.finish();
+    Cluster {
+        control_plane,
+        nodes,
+        allows_pending,
+        quota,
+        timings: timings_of(&timings),
+        given: ClusterLocations { replicas, target, versions },
+    }
+}
+
+/// Reads `cluster.version`. Returns `from`, `to`, the location of `to`, and whether both versions are valid.
+fn read_versions(lower: &mut ReadContext<'_>, item: &Item<'_>) -> (Version, Version, Place, bool) {
+    let Some(mut version) = item.table() else {
+        return (PLACEHOLDER_VERSION, PLACEHOLDER_VERSION, item.place(), false);
+    };
+    let from = version.required("from").version();
+    let target = version.required("to");
+    let (to, place) = (target.version(), target.place());
+    version.finish();
+    let given = from.is_some() && to.is_some();
+    let (from, to) = (from.unwrap_or(PLACEHOLDER_VERSION), to.or(from).unwrap_or(PLACEHOLDER_VERSION));
+    if (to.major, to.minor) > (1, NEWEST_MINOR) {
+        let message = format!(
+            "Kubernetes {}.{} is newer than the versions that rollproof knows; it is simulated as 1.{NEWEST_MINOR}",
+            to.major, to.minor
+        );
+        lower.problems.report(Problem::warning(code::VALUE, message, place));
+    }
+    lower.page.table("[cluster.version]", &[format!("from = \"{from}\""), format!("to = \"{to}\"")]);
+    (from, to, place, given)
+}
+
+fn read_etcd(lower: &mut ReadContext<'_>, item: &Item<'_>, (from, to): (Version, Version)) -> EtcdSpec {
+    let (mut etcd_from, mut etcd_to) = (of_kubernetes(from), of_kubernetes(to));
+    let mut lines = [("from", etcd_from), ("to", etcd_to)]
+        .map(|(key, version)| format!("version.{key} = \"{version}\"  # default: {ETCD_VERSION_SOURCE}"));
+    let fields = match item.table() {
+        None => Fields::defaults(&ETCD_SECTION),
+        Some(mut reader) => {
+            let fields = Fields::read(&ETCD_SECTION, &mut reader);
+            if let Some(mut version) = reader.optional("version").table() {
+                for (index, (key, slot)) in [("from", &mut etcd_from), ("to", &mut etcd_to)].into_iter().enumerate() {
+                    if let Some(given) = version.optional(key).version() {
+                        *slot = given;
+                        lines[index] = format!("version.{key} = \"{given}\"");
+                    }
+                }
+                version.finish();
+            }
+            reader.finish();
+            fields
+        }
+    };
+    lower.page.table("[cluster.etcd]", &[lines.to_vec(), fields.lines()].concat());
+    let spec = EtcdSpec {
+        from: etcd_from,
+        to: etcd_to,
+        heartbeat: fields.values.span("heartbeat"),
+        election: fields.values.span("election"),
+        pre_vote: fields.optional("pre_vote").map(|values| values.flag("pre_vote")),
+        fsync: fields.values.dist("fsync"),
+        fsync_busy: fields.optional("fsync_busy").map(|values| values.dist("fsync_busy")),
+    };
+    if spec.election < spec.heartbeat * MIN_ELECTION_HEARTBEATS {
+        let place = fields.given("election").or(fields.given("heartbeat")).unwrap_or(item.place());
+        let message = format!(
+            "etcd would not start: its election timeout ({}) must be at least {MIN_ELECTION_HEARTBEATS} times its \
+             heartbeat interval ({})",
+            spec.election, spec.heartbeat
+        );
+        let help = "set `cluster.etcd.election` to ten times `cluster.etcd.heartbeat`, as etcd's defaults do";
+        lower.problems.report(Problem::error(code::VALUE, message, place).help(help));
+    }
+    spec
+}
+
+/// The minimum etcd election timeout, in heartbeat intervals. Source: etcd embed/config.go, Validate.
+const MIN_ELECTION_HEARTBEATS: u64 = 5;
+
+fn read_control_plane(
+    lower: &mut ReadContext<'_>,
+    item: &Item<'_>,
+    (from, to): (Version, Version),
+    etcd: EtcdSpec,
+) -> (ControlPlaneSpec, ControlPlaneKeys, Place) {
+    let empty = Table::empty(item.place());
+    let mut reader = item.table().unwrap_or_else(|| Reader::new(&empty, lower.problems));
+    let own = Fields::read(&CONTROL_PLANE, &mut reader);
+    let (keys, provider) = (GroupKeys::read(&mut reader), reader.optional(cloud::KEY));
+    let managed = managed::read(&provider);
+    let balancer = API_BALANCERS.read(&reader.optional("load_balancer"));
+    let server = Fields::read_or_defaults(&API_SERVER, &reader.optional("api_server"));
+    let controllers = Fields::read_or_defaults(&CONTROLLERS, &reader.optional("controllers"));
+    let nodes = ControlPlaneKeys {
+        keys,
+        hidden: own.values.flag("hidden"),
+        managed,
+        controller_limits: controller_limits_of(&controllers),
+    };
+    let machines = MACHINES.read(&reader.optional("machine"));
+    let groups = NODE_GROUPS.read(&reader.optional("group"));
+    reader.finish();
+    let page = &mut lower.page;
+    page.table("[cluster.control_plane]", &own.lines());
+    page.line_if_set(cloud::KEY, &provider);
+    page.lines(&nodes.keys.lines);
+    page.table("[cluster.control_plane.load_balancer]", &balancer.lines());
+    page.table("[cluster.control_plane.api_server]", &server.lines());
+    page.table("[cluster.control_plane.controllers]", &controllers.lines());
+    page.table("[cluster.control_plane.machine]", &machines.lines());
+    page.table("[cluster.control_plane.group]", &groups.lines());
+    check_leader_election(lower, &controllers, item);
+    let spec = ControlPlaneSpec {
+        from,
+        to,
+        hops: Vec::new(),
+        replicas: own.values.count("replicas") as u32,
+        zones: own.values.count("zones") as u32,
+        // Set later, once the strategy has been read.
+        managed: false,
+        schedulable: own.values.flag("schedulable"),
+        kubelets_balanced: own.values.choice("kubelet_to") == "load-balancer",
+        cpu: own.values.count("cpu") as u32,
+        memory: own.values.count("memory") as u32,
+        etcd,
+        api_server: api_server_of(&server, liveness_failures(lower.is_kops, from)),
+        load_balancer: balancer_of(&balancer),
+        controllers: controllers_of(&controllers),
+        machine: machine_spec(&machines, lower.shutdown_grace),
+        // A control-plane node cannot change zones, because its etcd volume is zonal.
+        group: NodeGroupSpec { zone_fallback: false, rebalance: false, ..group_spec(&groups) },
+    };
+    (spec, nodes, own.given("replicas").unwrap_or(item.place()))
+}
+
+/// Validates the leader election timings. Source: client-go tools/leaderelection/leaderelection.go, NewLeaderElector.
+fn check_leader_election(lower: &mut ReadContext<'_>, fields: &Fields, item: &Item<'_>) {
+    let (lease, renew) = (fields.values.span("lease_duration"), fields.values.span("renew_deadline"));
+    let retry = fields.values.span("retry_period");
+    let place = |key: &str| fields.given(key).unwrap_or(item.place());
+    if lease <= renew {
+        let message =
+            format!("leader election: `lease_duration` ({lease}) must be longer than `renew_deadline` ({renew})");
+        lower.problems.report(Problem::error(code::VALUE, message, place("lease_duration")));
+    }
+    // 1.2 is client-go's jitter factor for the retry period.
+    if renew <= retry + retry / 5 {
+        let message = format!(
+            "leader election: `renew_deadline` ({renew}) must be longer than 1.2 times `retry_period` ({retry})"
+        );
+        lower.problems.report(Problem::error(code::VALUE, message, place("renew_deadline")));
+    }
+}
+
+/// The default failureThreshold of kube-apiserver's liveness probe. Sources: kops `upup/models/nodeup` manifest of
+/// kube-apiserver: 3, and 8 since kops 1.31; kubeadm `cmd/kubeadm/app/util/staticpod`: 8.
+fn liveness_failures(is_kops: bool, from: Version) -> u64 {
+    if is_kops && !from.at_least(1, 31) { 3 } else { 8 }
+}
+
+fn api_server_of(fields: &Fields, by_tool: u64) -> ApiServerSpec {
+    let values = &fields.values;
+    ApiServerSpec {
+        shutdown_delay: values.span("shutdown_delay"),
+        listen: values.dist("listen"),
+        ready: values.dist("ready"),
+        grace: values.span("grace"),
+        liveness: values.flag("liveness"),
+        liveness_failures: fields.optional("liveness_failures").map_or(by_tool, |own| own.count("liveness_failures"))
+            as u32,
+        etcd_of_all: values.choice("etcd_servers") == "all",
+    }
+}
+
+fn balancer_of(chosen: &SelectedPreset) -> ApiBalancerSpec {
+    let values = &chosen.fields.values;
+    ApiBalancerSpec {
+        balance: match values.choice("balance") {
+            "round-robin" => Balance::RoundRobin,
+            "held" => Balance::Held { preferred: false },
+            "preferred" => Balance::Held { preferred: true },
+            _ => Balance::Random,
+        },
+        check: match values.choice("check") {
+            "healthz" => HealthCheck::Healthz,
+            "readyz" => HealthCheck::Readyz,
+            _ => HealthCheck::Tcp,
+        },
+        interval: values.span("interval"),
+        timeout: values.span("timeout"),
+        unhealthy: values.count("unhealthy_threshold") as u32,
+        healthy: values.count("healthy_threshold") as u32,
+        connect_retry: values.span("connect_retry"),
+        next_tries: values.count("next_tries") as u32,
+        connect_timeout: values.span("connect_timeout"),
+        propagation: values.dist("propagation"),
+        deregistration: values.dist("deregistration"),
+        lease: values.dist("lease"),
+        on_down: if values.choice("on_down") == "cut" { OnDown::Cut } else { OnDown::Keep },
+        fail_open: values.flag("fail_open"),
+    }
+}
+
+fn controller_limits_of(fields: &Fields) -> ControllerLimits {
+    let count = |key| fields.values.count(key) as u32;
+    ControllerLimits {
+        qps: count("kube_api_qps"),
+        burst: count("kube_api_burst"),
+        deployment_workers: count("concurrent_deployment_syncs"),
+        stateful_set_workers: count("concurrent_statefulset_syncs"),
+        daemon_set_workers: count("concurrent_daemonset_syncs"),
+        replica_set_workers: count("concurrent_replicaset_syncs"),
+        job_workers: count("concurrent_job_syncs"),
+        endpoint_slice_workers: count("concurrent_service_endpoint_syncs"),
+    }
+}
+
+fn controllers_of(fields: &Fields) -> ControllersSpec {
+    let values = &fields.values;
+    ControllersSpec {
+        node_monitor_grace: fields.optional("node_monitor_grace").map(|values| values.span("node_monitor_grace")),
+        node_monitor_period: values.span("node_monitor_period"),
+        lease_duration: values.span("lease_duration"),
+        renew_deadline: values.span("renew_deadline"),
+        retry_period: values.span("retry_period"),
+        toleration: values.span("toleration"),
+        eviction: fields.optional("eviction").map(|values| match values.choice("eviction") {
+            "timeout" => Eviction::Timeout,
+            _ => Eviction::Taints,
+        }),
+        pod_eviction_timeout: values.span("pod_eviction_timeout"),
+        cache_sync: values.dist("cache_sync"),
+        restart: fields.optional("restart").map(|values| values.dist("restart")),
+    }
+}
+
+fn timings_of(fields: &Fields) -> Timings {
+    let dist = |key: &str| fields.values.dist(key);
+    Timings {
+        network: dist("network"),
+        watch: dist("watch"),
+        reconcile: dist("reconcile"),
+        scheduling: dist("scheduling"),
+        pod_worker: dist("pod_worker"),
+        sandbox: dist("sandbox"),
+        container_start: dist("container_start"),
+        sandbox_removal: dist("sandbox_removal"),
+        kubelets_together: fields.values.choice("kubelets_started") == "together",
+        reclaim: fields.optional("reclaim").map(|values| values.dist("reclaim")),
+        proxy_sync: dist("proxy_sync"),
+        proxy_start: dist("proxy_start"),
+        kubelet_start: dist("kubelet_start"),
+        proxy_min_sync: fields.optional("proxy_min_sync").map(|values| values.span("proxy_min_sync")),
+    }
+}

@@ -1,0 +1,69 @@
+//! Node labels and taints, scheduling constraints, ResourceQuotas and the initial state of the cluster.
+//!
+//! [`nodes`] and [`pods`] read these keys from the tables that hold them. Once the whole scenario is read, [`compile`]
+//! resolves names and selectors into the [`ClusterLayout`](crate::world::spec::ClusterLayout) that the simulation uses.
+
+mod compile;
+mod nodes;
+mod pods;
+mod quota;
+pub(crate) mod schema;
+
+use std::collections::BTreeMap;
+use std::str::FromStr;
+
+pub(in crate::scenario) use compile::{LayoutKeys, compile};
+pub(in crate::scenario) use nodes::GroupKeys;
+pub(in crate::scenario) use pods::PodKeys;
+pub(in crate::scenario) use quota::quotas;
+
+use crate::config::printed::printed_value;
+use crate::config::{Diagnostics, Item, Place, Problem, Reader, code, nearest};
+
+/// Reads optional keys and remembers those that the scenario sets, for the resolved scenario.
+struct RecordingReader<'r, 'a> {
+    reader: &'r mut Reader<'a>,
+    lines: Vec<String>,
+}
+
+impl<'a> RecordingReader<'_, 'a> {
+    fn get(&mut self, key: &'static str) -> Item<'a> {
+        let item = self.reader.optional(key);
+        self.lines.extend(item.value().map(|value| format!("{key} = {}", printed_value(value))));
+        item
+    }
+}
+
+/// Parses a string, or each string of an array.
+fn parse_each<T: FromStr<Err = String>>(item: &Item<'_>) -> Vec<T> {
+    let items = if item.is_string() { vec![item.clone()] } else { item.items() };
+    let parse = |item: &Item<'_>| item.string()?.parse().map_or_else(|why: String| item.report_invalid(&why), Some);
+    items.iter().filter_map(parse).collect()
+}
+
+/// The name of a workload or node, and where the scenario refers to it.
+#[derive(Clone, Debug)]
+struct Reference {
+    name: String,
+    place: Place,
+}
+
+impl Reference {
+    fn read(item: &Item<'_>) -> Option<Reference> {
+        Some(Reference { name: item.string()?.to_owned(), place: item.place() })
+    }
+
+    /// Looks the name up, and reports an error if there is no such `what`.
+    fn resolve<T: Copy>(&self, known: &BTreeMap<&str, T>, what: &str, problems: &Diagnostics) -> Option<T> {
+        let found = known.get(self.name.as_str()).copied();
+        if found.is_none() {
+            let help = nearest(&self.name, known.keys().copied()).map_or_else(
+                || format!("use the name of a {what} that this scenario defines"),
+                |meant| format!("did you mean `{meant}`?"),
+            );
+            let message = format!("unknown {what} `{}`", self.name);
+            problems.report(Problem::error(code::UNKNOWN_CHOICE, message, self.place).help(help));
+        }
+        found
+    }
+}

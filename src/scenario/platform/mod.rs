@@ -1,0 +1,10 @@
+//! The tables that describe the cluster: its control plane, node pools and cloud provider.
+
+pub(super) mod balancer_records;
+pub(super) mod cloud;
+pub(super) mod cluster;
+pub(super) mod layout;
+pub(super) mod managed;
+pub(super) mod plane_records;
+pub(super) mod pool;
+pub(super) mod pool_records;

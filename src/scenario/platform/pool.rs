@@ -1,0 +1,169 @@
+//! `[[node_pool]]`: pools of worker nodes.
+
+use super::cloud::Cloud;
+use super::layout::GroupKeys;
+use super::pool_records::{MACHINES, NODE_GROUPS, POOL};
+use crate::base::{Id, Span};
+use crate::config::{Diagnostics, Item, Place, Problem, code};
+use crate::scenario::context::{ReadContext, quoted};
+use crate::scenario::settings::section::{Fields, SelectedPreset};
+use crate::scenario::upgrade::pool_strategy::{self, ParsedPoolStrategy};
+use crate::strategy::rebalancing::ZoneRebalancer;
+use crate::world::ids::PoolId;
+use crate::world::spec::{HealthCheckKind, MachineSpec, NodeGroupSpec, PoolSpec, ScaleIn};
+
+/// A parsed `[[node_pool]]` table.
+pub(crate) struct ParsedPool {
+    pub(crate) spec: PoolSpec,
+    /// The location of the `count` key, or of the table if the key is not set.
+    pub(crate) count: Place,
+    pub(crate) nodes: GroupKeys,
+    pub(crate) strategy: Option<ParsedPoolStrategy>,
+    price: Option<f64>,
+    rebalance_drain: Span,
+}
+
+/// The key of a node's hourly price.
+pub(crate) const PRICE_KEY: &str = "price_per_hour";
+/// Upper limit of a price, high enough for any currency.
+pub(crate) const PRICE_MAX: f64 = 1e9;
+
+/// Names that a pool cannot have, because they refer to control-plane nodes or to the whole cluster.
+const RESERVED_NAMES: [&str; 3] = ["master", "masters", "cluster"];
+
+/// Reads all `[[node_pool]]` tables.
+pub(crate) fn read(lower: &mut ReadContext<'_>, item: &Item<'_>) -> Vec<ParsedPool> {
+    let mut pools: Vec<ParsedPool> = Vec::new();
+    let mut places: Vec<Place> = Vec::new();
+    for mut reader in item.tables() {
+        let name_item = reader.required("name");
+        let name = name_item.name().unwrap_or_default().to_owned();
+        let fields = Fields::read(&POOL, &mut reader);
+        let nodes = GroupKeys::read(&mut reader);
+        let machines = MACHINES.read_or(&reader.optional("machine"), lower.cloud.map(Cloud::default_instance));
+        lower.record_default_preset("instances", &machines);
+        let groups = NODE_GROUPS.read_or(&reader.optional("group"), lower.cloud.map(Cloud::default_group));
+        lower.record_default_preset("node groups", &groups);
+        let (place, strategy) = (reader.place(), reader.optional("strategy"));
+        let price = reader.optional(PRICE_KEY);
+        reader.finish();
+        if let Some(first) = pools.iter().position(|pool| !name.is_empty() && pool.spec.name == name) {
+            let problem =
+                Problem::error(code::DUPLICATE, format!("duplicate node pool name `{name}`"), name_item.place());
+            lower.problems.report(problem.label(places[first], "first defined here"));
+        }
+        if RESERVED_NAMES.contains(&name.as_str()) {
+            let message =
+                format!("a node pool cannot be named `{name}`: `master`, `masters` and `cluster` are reserved names");
+            lower.problems.report(Problem::error(code::VALUE, message, name_item.place()));
+        }
+        lower.page.header("[[node_pool]]");
+        lower.page.line(&format!("name = {}", quoted(&name)));
+        lower.page.lines(&fields.lines());
+        lower.page.line_if_set(PRICE_KEY, &price);
+        lower.page.lines(&nodes.lines);
+        lower.page.table("[node_pool.machine]", &machines.lines());
+        lower.page.table("[node_pool.group]", &groups.lines());
+        let strategy = pool_strategy::read(lower, &strategy, fields.values.flag("upgrade"));
+        let size = read_size_range(lower, &fields, place);
+        places.push(name_item.place());
+        let spec = PoolSpec { size, ..spec_of(name, &fields, (&machines, lower.shutdown_grace), &groups) };
+        let count = fields.given("count").unwrap_or(place);
+        let rebalance_drain = groups.fields.values.span("rebalance_drain");
+        pools.push(ParsedPool { spec, nodes, strategy, count, rebalance_drain, price: price.number(0.0..=PRICE_MAX) });
+    }
+    pools
+}
+
+/// The actor that removes the nodes that zone rebalancing selects.
+pub(crate) fn rebalancing(pools: &[ParsedPool]) -> ZoneRebalancer {
+    let rebalanced = pools.iter().enumerate().filter(|(_, pool)| pool.spec.group.rebalance);
+    ZoneRebalancer::new(rebalanced.map(|(index, pool)| (PoolId::from_index(index), pool.rebalance_drain)).collect())
+}
+
+/// The pools that have a price, each with that price. Warns if only some of the upgraded pools have a price.
+pub(crate) fn prices(pools: &[ParsedPool], problems: &Diagnostics) -> Vec<(PoolId, f64)> {
+    let priced = |(index, pool): (usize, &ParsedPool)| Some((PoolId::from_index(index), pool.price?));
+    let prices: Vec<(PoolId, f64)> = pools.iter().enumerate().filter_map(priced).collect();
+    for pool in pools.iter().filter(|pool| !prices.is_empty() && pool.spec.upgrade && pool.price.is_none()) {
+        let message = format!("node pool `{}` has no `{PRICE_KEY}`, so the cost omits its extra nodes", pool.spec.name);
+        let help = format!("set `{PRICE_KEY}` in every node pool that is upgraded");
+        problems.report(Problem::warning(code::VALUE, message, pool.count).help(help));
+    }
+    prices
+}
+
+/// Reads a pool's autoscaling range. `min_size` defaults to 1 and requires `max_size`.
+fn read_size_range(lower: &ReadContext<'_>, fields: &Fields, place: Place) -> Option<(u32, u32)> {
+    let least = fields.optional("min_size").map(|values| values.count("min_size") as u32);
+    let most = fields.optional("max_size").map(|values| values.count("max_size") as u32);
+    match (least, most) {
+        (least, Some(most)) if least.unwrap_or(1) <= most => Some((least.unwrap_or(1), most)),
+        (None, None) => None,
+        (Some(_), Some(_)) | (None, Some(_)) | (Some(_), None) => {
+            let message = "`min_size` requires a `max_size` that is at least as large";
+            let place = fields.given("min_size").unwrap_or(place);
+            lower.problems.report(Problem::error(code::VALUE, message, place));
+            None
+        }
+    }
+}
+
+fn spec_of(
+    name: String,
+    fields: &Fields,
+    (machines, shutdown_grace): (&SelectedPreset, Span),
+    groups: &SelectedPreset,
+) -> PoolSpec {
+    let values = &fields.values;
+    PoolSpec {
+        name,
+        count: values.count("count") as u32,
+        zones: values.count("zones") as u32,
+        cpu: values.count("cpu") as u32,
+        memory: values.count("memory") as u32,
+        max_pods: values.count("max_pods") as u32,
+        upgrade: values.flag("upgrade"),
+        runs_apps: values.flag("runs_apps"),
+        in_load_balancer: values.flag("in_load_balancer"),
+        machine: machine_spec(machines, shutdown_grace),
+        group: group_spec(groups),
+        size: None,
+    }
+}
+
+/// Converts an instance preset into its spec. `by_tool` is the upgrade tool's default for `shutdown_grace`.
+pub(crate) fn machine_spec(chosen: &SelectedPreset, by_tool: Span) -> MachineSpec {
+    let values = &chosen.fields.values;
+    MachineSpec {
+        shutdown: values.dist("shutdown"),
+        launch: values.dist("launch"),
+        boot: values.dist("boot"),
+        join: values.dist("join"),
+        volume_attach: values.dist("volume_attach"),
+        shutdown_grace: chosen.fields.optional("shutdown_grace").map_or(by_tool, |own| own.span("shutdown_grace")),
+        closes_sockets: values.flag("closes_sockets"),
+    }
+}
+
+/// Converts a node group preset into its spec.
+pub(crate) fn group_spec(chosen: &SelectedPreset) -> NodeGroupSpec {
+    let values = &chosen.fields.values;
+    let capacity = chosen.fields.optional("zone_capacity");
+    NodeGroupSpec {
+        zone_fallback: values.flag("zone_fallback"),
+        zone_capacity: capacity.map(|values| values.count("zone_capacity") as u32),
+        retry: (values.span("retry"), values.span("retry_longest").max(values.span("retry"))),
+        health_check: match values.choice("health_check") {
+            "boot" => HealthCheckKind::Boot,
+            _ => HealthCheckKind::None,
+        },
+        health_grace: values.span("health_grace"),
+        rebalance: values.flag("rebalance"),
+        scale_in: match values.choice("scale_in") {
+            "oldest" => ScaleIn::Oldest,
+            "newest" => ScaleIn::Newest,
+            _ => ScaleIn::OldestTemplate,
+        },
+    }
+}

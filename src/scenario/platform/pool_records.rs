@@ -1,0 +1,473 @@
+//! Setting definitions for `[[node_pool]]`, instances, node groups and `[cluster.cloud]`.
+
+use crate::config::{Kind, Resource, Setting};
+use crate::scenario::settings::record::{
+    NODE_WARN_BELOW, count, dist, estimate, flag, period, resource, setting, span, table,
+};
+use crate::scenario::settings::section::{OptionalSetting, Presets, Section};
+
+const NODE_TYPE: &str = "kops upup/pkg/fi/cloudup/populateinstancegroup_spec.go: t2.medium, two cores and 4 GiB";
+
+/// The basic settings of `[[node_pool]]`, without its name and nested tables.
+pub(crate) static POOL: Section = Section {
+    entry: &table("node-pool", "A pool of identical worker nodes.", &POOL_SETTINGS, &[NODE_TYPE]),
+    optionals: &[&MIN_SIZE, &MAX_SIZE],
+};
+static POOL_SETTINGS: [Setting; 8] = [
+    count(
+        ("count", "nodes"),
+        (1, u32::MAX as u64),
+        "2",
+        "Number of nodes in the pool. The whole cluster, including the control plane, can have at most 100,000.",
+        "`kops create cluster` creates two worker nodes by default",
+    ),
+    count(
+        ("zones", "zones"),
+        (1, 100),
+        "3",
+        "Number of availability zones that the pool's nodes are spread over, round-robin.",
+        "kops docs/operations/high_availability.md",
+    ),
+    resource(
+        ("cpu", Resource::Cpu, NODE_WARN_BELOW),
+        (1, 1_000_000),
+        "2000",
+        "Allocatable CPU of each node in the pool.",
+        NODE_TYPE,
+    ),
+    resource(
+        ("memory", Resource::Memory, NODE_WARN_BELOW),
+        (1, 100_000_000),
+        "3800",
+        "Allocatable memory of each node in the pool.",
+        "allocatable memory is the 4 GiB of a t2.medium, minus memory used by Linux and the kubelet's 100 MiB \
+         eviction threshold",
+    ),
+    count(
+        ("max_pods", "pods"),
+        (1, 10_000),
+        "110",
+        "Maximum number of pods per node (the kubelet's maxPods).",
+        "kubernetes pkg/kubelet/apis/config/v1beta1/defaults.go",
+    ),
+    flag(
+        "upgrade",
+        "true",
+        "Whether the upgrade includes this node pool. Set it to false for a pool that only hosts simulated clients.",
+        "rollproof's choice: every node pool is upgraded by default, because an upgrade normally covers the whole \
+         cluster",
+    ),
+    flag(
+        "runs_apps",
+        "true",
+        "Whether workloads that do not set `pool` can be scheduled in this node pool.",
+        "kubernetes: a pod without a nodeSelector can run on any node",
+    ),
+    flag(
+        "in_load_balancer",
+        "true",
+        "Whether the pool's nodes are registered as targets of external load balancers.",
+        "kubernetes cloud-provider controllers/service: all worker nodes are targets",
+    ),
+];
+
+/// The instance presets for the `machine` key of the control plane and of node pools.
+pub(crate) static MACHINES: Presets = Presets {
+    about: "Start-up and shutdown behaviour of the instances (VMs) that the nodes run on.",
+    all: &[&EC2, &EC2_IMAGE, &GCE, &AZURE, &IN_PLACE],
+    source: "rollproof's choice: by default, instances behave like those of kOps on AWS, which download their binaries \
+         at boot",
+};
+
+struct MachineDefaults {
+    source: &'static str,
+    shutdown: &'static str,
+    launch: &'static str,
+    boot: &'static str,
+    join: &'static str,
+    volume_attach: &'static str,
+}
+
+const fn machine_settings(own: &MachineDefaults) -> [Setting; 6] {
+    let source = own.source;
+    [
+        dist(
+            "shutdown",
+            own.shutdown,
+            "Time from the request to terminate an instance until it is powered off.",
+            source,
+        ),
+        dist(
+            "launch",
+            own.launch,
+            "Time from an instance's termination until its node group launches a replacement.",
+            source,
+        ),
+        dist("boot", own.boot, "Time from an instance's launch until its kubelet is running.", source),
+        dist("join", own.join, "Time from the kubelet's start until the node is registered and Ready.", source),
+        dist(
+            "volume_attach",
+            own.volume_attach,
+            "Time from the launch of a control-plane instance until its etcd volume is attached.",
+            source,
+        ),
+        flag(
+            "closes_sockets",
+            "true",
+            "Whether an instance closes its TCP connections when it shuts down. If false, peers get no response and \
+             time out.",
+            "systemd stops services, which closes their sockets, before it stops the network",
+        ),
+    ]
+}
+
+static EC2: Section = Section {
+    entry: &table(
+        "ec2",
+        "An EC2 instance that kOps runs in an Auto Scaling group and that downloads its binaries at boot.",
+        &EC2_SETTINGS,
+        &["kubernetes/kops issue 6349: control-plane nodes returned after 2 to 3 minutes", "kops nodeup"],
+    ),
+    optionals: &[&SHUTDOWN_GRACE],
+};
+static EC2_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
+    source: estimate!(
+        "all start-up steps of a kOps node on EC2 add up to 2 to 3 minutes (kops issue 6349), of which boot is 20 to \
+         60 s and nodeup 60 to 150 s"
+    ),
+    shutdown: "{ uniform = [\"5s\", \"30s\"] }",
+    launch: "{ uniform = [\"10s\", \"40s\"] }",
+    boot: "{ lognormal = { median = \"110s\", p99 = \"3m20s\" } }",
+    join: "{ uniform = [\"5s\", \"40s\"] }",
+    volume_attach: "{ uniform = [\"15s\", \"60s\"] }",
+});
+
+static EC2_IMAGE: Section = Section {
+    entry: &table(
+        "ec2-image",
+        "An EC2 instance that boots from an image with all binaries preinstalled.",
+        &EC2_IMAGE_SETTINGS,
+        &[EC2_BOOT_SOURCE],
+    ),
+    optionals: &[&SHUTDOWN_GRACE],
+};
+const EC2_BOOT_SOURCE: &str = "awslabs/amazon-eks-ami issue 1099: nodes register 28 to 39 s after the launch request; \
+     aws/karpenter-provider-aws issues 3102 and 6128: Ready after 70 to 100 s";
+static EC2_IMAGE_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
+    source: EC2_BOOT_SOURCE,
+    shutdown: "{ uniform = [\"5s\", \"30s\"] }",
+    launch: "{ uniform = [\"10s\", \"40s\"] }",
+    boot: "{ lognormal = { median = \"50s\", p99 = \"1m40s\" } }",
+    join: "{ uniform = [\"5s\", \"20s\"] }",
+    volume_attach: "{ uniform = [\"15s\", \"60s\"] }",
+});
+
+static GCE: Section = Section {
+    entry: &table("gce", "A Compute Engine instance, as provisioned by GKE.", &GCE_SETTINGS, &[GCE_BOOT_SOURCE]),
+    optionals: &[&SHUTDOWN_GRACE],
+};
+const GCE_BOOT_SOURCE: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md: on GCE, usually 3 to 4 minutes from a \
+    scale-up request until pods run";
+static GCE_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
+    source: GCE_BOOT_SOURCE,
+    shutdown: "{ uniform = [\"5s\", \"30s\"] }",
+    launch: "{ uniform = [\"10s\", \"40s\"] }",
+    boot: "{ lognormal = { median = \"2m15s\", p99 = \"4m\" } }",
+    join: "{ uniform = [\"10s\", \"40s\"] }",
+    volume_attach: "{ uniform = [\"15s\", \"60s\"] }",
+});
+
+static AZURE: Section = Section {
+    entry: &table(
+        "azure",
+        "An instance in an Azure Virtual Machine Scale Set, as provisioned by AKS.",
+        &AZURE_SETTINGS,
+        &[AZURE_BOOT_SOURCE],
+    ),
+    optionals: &[&SHUTDOWN_GRACE],
+};
+const AZURE_BOOT_SOURCE: &str = "Azure/AKS issue 1898: adding a node takes about 5 minutes; AKS documentation gives \
+    the same time for pods that wait for a new node";
+static AZURE_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
+    source: AZURE_BOOT_SOURCE,
+    shutdown: "{ uniform = [\"5s\", \"30s\"] }",
+    launch: "{ uniform = [\"10s\", \"40s\"] }",
+    boot: "{ lognormal = { median = \"3m\", p99 = \"8m\" } }",
+    join: "{ uniform = [\"10s\", \"40s\"] }",
+    volume_attach: "{ uniform = [\"15s\", \"60s\"] }",
+});
+
+static IN_PLACE: Section = Section {
+    entry: &table(
+        "in-place",
+        "A host that is not replaced: its Kubernetes processes are stopped and restarted in place.",
+        &IN_PLACE_SETTINGS,
+        &["rollproof's estimate of in-place restart times: based on Kubernetes 1.20.2 processes on a 2-core Linux \
+             host"],
+    ),
+    optionals: &[&SHUTDOWN_GRACE],
+};
+static IN_PLACE_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
+    source: "rollproof's estimate of in-place restart times: based on stopping Kubernetes 1.20.2 processes for 5 s on \
+             a 2-core Linux host",
+    shutdown: "{ uniform = [\"200ms\", \"2s\"] }",
+    launch: "\"5s\"",
+    boot: "{ uniform = [\"1s\", \"3s\"] }",
+    join: "{ uniform = [\"10ms\", \"2s\"] }",
+    volume_attach: "\"0s\"",
+});
+
+static SHUTDOWN_GRACE: OptionalSetting = OptionalSetting {
+    entry: table(
+        "shutdown-grace",
+        OptionalSetting::ABOUT,
+        &SHUTDOWN_GRACE_SETTING,
+        &["kubernetes pkg/kubelet/nodeshutdown"],
+    ),
+    word: "by-tool",
+    absent: true,
+};
+static SHUTDOWN_GRACE_SETTING: [Setting; 1] = [span(
+    "shutdown_grace",
+    "\"20s\"",
+    "How long a node delays its shutdown for pods to terminate (shutdownGracePeriod minus \
+     shutdownGracePeriodCriticalPods); 0s disables the wait. `by-tool` uses the upgrade tool's default.",
+    "graceful node shutdown is off by default; since 1.23, kOps sets 30 s, of which 10 s is for critical pods \
+     (pkg/model/components/kubelet.go; not with the AWS VPC CNI)",
+)];
+
+static MIN_SIZE: OptionalSetting = OptionalSetting {
+    entry: table("min-size", OptionalSetting::ABOUT, &MIN_SIZE_SETTING, &[AUTOSCALER_SOURCE]),
+    word: "none",
+    absent: true,
+};
+static MIN_SIZE_SETTING: [Setting; 1] = [count(
+    ("min_size", "nodes"),
+    (0, 100_000),
+    "1",
+    "Minimum number of nodes that the Cluster Autoscaler keeps in the pool. Requires `max_size`.",
+    AUTOSCALER_SOURCE,
+)];
+static MAX_SIZE: OptionalSetting = OptionalSetting {
+    entry: table("max-size", OptionalSetting::ABOUT, &MAX_SIZE_SETTING, &[AUTOSCALER_SOURCE]),
+    word: "none",
+    absent: true,
+};
+static MAX_SIZE_SETTING: [Setting; 1] = [count(
+    ("max_size", "nodes"),
+    (1, 100_000),
+    "10",
+    "Maximum number of nodes that the Cluster Autoscaler can scale the pool to. If unset, the pool is not autoscaled.",
+    AUTOSCALER_SOURCE,
+)];
+const AUTOSCALER_SOURCE: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md: --nodes=min:max:group";
+
+/// The node group presets for the `group` key of the control plane and of node pools.
+pub(crate) static NODE_GROUPS: Presets = Presets {
+    about: "How the cloud's node group launches, health-checks and scales in its instances.",
+    all: &[&AUTO_SCALING_GROUP, &MANAGED_NODE_GROUP, &INSTANCE_GROUP, &SCALE_SET],
+    source: "rollproof's choice: by default, a node group behaves like those of kOps on AWS",
+};
+
+struct NodeGroupDefaults {
+    fallback: (&'static str, &'static str),
+    retry: &'static str,
+    retry_source: &'static str,
+    scale_in: (&'static str, &'static str),
+    health_source: &'static str,
+    rebalance: (&'static str, &'static str),
+    rebalance_drain: (&'static str, &'static str),
+}
+
+const fn node_group_settings(own: &NodeGroupDefaults) -> [Setting; 8] {
+    [
+        flag(
+            "zone_fallback",
+            own.fallback.0,
+            "Whether an instance is launched in another zone when its own zone has no capacity. Never applies to \
+             control-plane nodes, whose etcd volumes are zonal.",
+            own.fallback.1,
+        ),
+        period(
+            "retry",
+            own.retry,
+            "Initial delay before the node group retries a failed instance launch. The delay doubles with each \
+             attempt.",
+            own.retry_source,
+        ),
+        period(
+            "retry_longest",
+            "\"5m\"",
+            "Maximum delay between retries of a failed instance launch.",
+            estimate!("node groups retry a failed launch every few minutes, indefinitely"),
+        ),
+        setting(
+            "health_check",
+            Kind::Choice(&["none", "boot"]),
+            "\"none\"",
+            "The node group's instance health check. With `boot`, an instance that is not running `health_grace` \
+             after a launch, restart or power loss is terminated and replaced. Kubelet health is not checked.",
+            own.health_source,
+        ),
+        period(
+            "health_grace",
+            "\"5m\"",
+            "Time after an instance's launch, restart or power loss before the node group checks its health.",
+            "Amazon EC2 Auto Scaling, health check grace period: 300 s in the console",
+        ),
+        setting(
+            "scale_in",
+            Kind::Choice(&["oldest-template", "oldest", "newest"]),
+            own.scale_in.0,
+            "Which instance the node group terminates when it scales in: the one with the oldest launch template, \
+             the oldest or the newest, from the zone with the most instances.",
+            own.scale_in.1,
+        ),
+        flag(
+            "rebalance",
+            own.rebalance.0,
+            "Whether the node group rebalances zones. If one zone has two instances fewer than another, the group \
+             launches one there and removes one from the largest zone.",
+            own.rebalance.1,
+        ),
+        span(
+            "rebalance_drain",
+            own.rebalance_drain.0,
+            "Maximum time to drain a node that zone rebalancing removes. The node is then terminated even if \
+             PodDisruptionBudgets still block evictions. 0s terminates it without a drain.",
+            own.rebalance_drain.1,
+        ),
+    ]
+}
+
+const HEALTH_CHECKS_OFF: &str = "rollproof's choice: instance health checks are off, so that automatic replacement \
+                   does not shorten injected faults; real Auto Scaling groups enable them";
+
+static AUTO_SCALING_GROUP: Section = Section {
+    entry: &table(
+        "auto-scaling-group",
+        "An AWS Auto Scaling group. It uses other zones when one has no capacity, and first terminates instances \
+         with the oldest launch template.",
+        &AUTO_SCALING_GROUP_SETTINGS,
+        &[
+            "Amazon EC2 Auto Scaling, Availability Zone distribution",
+            "Amazon EC2 Auto Scaling, Control which instances terminate during scale in",
+        ],
+    ),
+    optionals: &[&ZONE_CAPACITY],
+};
+static AUTO_SCALING_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&AUTO_SCALING);
+static MANAGED_NODE_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&NodeGroupDefaults {
+    rebalance: ("true", REBALANCE_SOURCE),
+    rebalance_drain: ("\"15m\"", "EKS user guide, \"Simplify node lifecycle with managed node groups\": AZRebalance"),
+    ..AUTO_SCALING
+});
+const AUTO_SCALING: NodeGroupDefaults = NodeGroupDefaults {
+    fallback: (
+        "true",
+        "Amazon EC2 Auto Scaling, Availability Zone distribution: a failed launch is retried in another zone",
+    ),
+    retry: "\"30s\"",
+    retry_source: estimate!("Auto Scaling activity histories show failed launches from about 30 s to minutes apart"),
+    scale_in: ("\"oldest-template\"", "Amazon EC2 Auto Scaling, default termination policy"),
+    health_source: HEALTH_CHECKS_OFF,
+    rebalance: (
+        "false",
+        "rollproof's choice: zone rebalancing is off, because this preset also models other tools' node groups; real \
+         Auto Scaling groups rebalance zones",
+    ),
+    rebalance_drain: NO_DRAIN,
+};
+const NO_DRAIN: (&str, &str) =
+    ("\"0s\"", "rollproof's choice: a cloud's node group does not drain nodes unless a lifecycle hook is installed");
+
+static MANAGED_NODE_GROUP: Section = Section {
+    entry: &table(
+        "managed-node-group",
+        "The Auto Scaling group of an EKS managed node group, in which zone rebalancing cannot be disabled.",
+        &MANAGED_NODE_GROUP_SETTINGS,
+        &["Amazon EC2 Auto Scaling, Availability Zone distribution", REBALANCE_SOURCE],
+    ),
+    optionals: &[&ZONE_CAPACITY],
+};
+const REBALANCE_SOURCE: &str = "aws/containers-roadmap issue 1453";
+
+static INSTANCE_GROUP: Section = Section {
+    entry: &table(
+        "instance-group",
+        "A Compute Engine managed instance group. GKE creates one per zone.",
+        &INSTANCE_GROUP_SETTINGS,
+        &["Compute Engine, Working with managed instances", "GKE, Regional clusters: one instance group per zone"],
+    ),
+    optionals: &[&ZONE_CAPACITY],
+};
+static INSTANCE_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&NodeGroupDefaults {
+    fallback: ("false", "GKE: each instance group launches instances only in its own zone"),
+    retry: "\"15s\"",
+    retry_source: estimate!(
+        "managed instance groups retry a failed launch with exponential backoff, starting with short delays"
+    ),
+    scale_in: (
+        "\"newest\"",
+        estimate!("the scale-in order of managed instance groups is not documented; GKE selects the instance itself"),
+    ),
+    health_source: "Compute Engine, autohealing: off unless a health check is configured; GKE repairs nodes itself",
+    rebalance: ("false", "GKE, Regional clusters: each zone has its own instance group"),
+    rebalance_drain: NO_DRAIN,
+});
+
+static SCALE_SET: Section = Section {
+    entry: &table(
+        "scale-set",
+        "An Azure Virtual Machine Scale Set that spans a fixed set of zones.",
+        &SCALE_SET_SETTINGS,
+        &["Azure, Custom scale-in policies of scale sets", "AKS troubleshooting, ZonalAllocationFailed"],
+    ),
+    optionals: &[&ZONE_CAPACITY],
+};
+static SCALE_SET_SETTINGS: [Setting; 8] = node_group_settings(&NodeGroupDefaults {
+    fallback: ("false", "AKS troubleshooting, ZonalAllocationFailed and AllocationFailed: the request fails"),
+    retry: "\"60s\"",
+    retry_source: estimate!("a scale set fails the launch request, and AKS retries it"),
+    scale_in: ("\"newest\"", "Azure, scale-in policy Default: balance the zones, then the highest instance id"),
+    health_source: "Azure, automatic instance repairs: off by default",
+    rebalance: ("false", "Azure, scale sets over zones: automatic zone balance is off by default"),
+    rebalance_drain: NO_DRAIN,
+});
+
+static ZONE_CAPACITY: OptionalSetting = OptionalSetting {
+    entry: table("zone-capacity", OptionalSetting::ABOUT, &ZONE_CAPACITY_SETTING, &["rollproof"]),
+    word: "unlimited",
+    absent: true,
+};
+static ZONE_CAPACITY_SETTING: [Setting; 1] = [count(
+    ("zone_capacity", "instances"),
+    (1, 100_000),
+    "10",
+    "Maximum number of the node group's instances that the cloud has capacity for in each zone.",
+    "rollproof's choice: a zone's capacity is unlimited unless configured, because clouds publish no figure for it",
+)];
+
+/// The settings of `[cluster.cloud]`.
+pub(crate) static CLOUD: Section = Section {
+    entry: &table(
+        "cloud",
+        "The cloud account that the cluster's instances run in.",
+        &[],
+        &["AWS Service Quotas; Compute Engine quotas"],
+    ),
+    optionals: &[&QUOTA],
+};
+static QUOTA: OptionalSetting = OptionalSetting {
+    entry: table("quota", OptionalSetting::ABOUT, &QUOTA_SETTING, &["AWS Service Quotas; Compute Engine quotas"]),
+    word: "unlimited",
+    absent: true,
+};
+static QUOTA_SETTING: [Setting; 1] = [count(
+    ("quota", "instances"),
+    (1, 200_000),
+    "10",
+    "Maximum number of instances that the cloud account can run at once, including control-plane nodes and instances \
+     that are still shutting down.",
+    "rollproof's choice: there is no instance quota unless configured, because quotas differ between cloud accounts",
+)];

@@ -1,0 +1,128 @@
+//! Suggests the scenario equivalent when an unknown key is a field name from Kubernetes or a related tool.
+
+use crate::config::{Problem, code};
+
+/// Pairs of a familiar Kubernetes field name and the equivalent scenario syntax.
+type KeyHints = &'static [(&'static str, &'static str)];
+
+/// Hints for unknown keys in `[cluster]`.
+const CLUSTER_HINTS: KeyHints = &[
+    ("masters", "control_plane = { replicas = 3 }"),
+    ("replicas", "control_plane = { replicas = 3 }"),
+    ("controlPlaneReplicas", "control_plane = { replicas = 3 }"),
+    ("kubernetesVersion", "version = { from = \"1.33\", to = \"1.34\" }"),
+];
+
+/// Hints for unknown keys in `[[node_pool]]`.
+const POOL_HINTS: KeyHints =
+    &[("replicas", "count = 3"), ("size", "count = 3"), ("nodeCount", "count = 3"), ("desiredCapacity", "count = 3")];
+
+/// Hints for unknown keys in `[app.NAME]`.
+const APP_HINTS: KeyHints = &[
+    ("terminationGracePeriodSeconds", "grace = \"30s\""),
+    ("preStop", "pre_stop = \"10s\""),
+    ("lifecycle", "pre_stop = \"10s\""),
+    ("readinessProbe", "readiness = { period = \"10s\", failure_threshold = 3 }"),
+    ("livenessProbe", "liveness = { period = \"10s\", failure_threshold = 3 }"),
+    ("startupProbe", "startup = { period = \"10s\", failure_threshold = 30 }"),
+    ("resources", "cpu = \"500m\" and memory = \"512Mi\""),
+    ("requests", "cpu = \"500m\" and memory = \"512Mi\""),
+    ("podDisruptionBudget", "pdb = { max_unavailable = 1 }"),
+    ("budget", "pdb = { max_unavailable = 1 }"),
+    ("maxUnavailable", "pdb = { max_unavailable = 1 }"),
+    ("minAvailable", "pdb = { min_available = 1 }"),
+    ("topologySpreadConstraints", "spread = \"hosts\""),
+    ("affinity", "spread = \"one-per-host\""),
+    ("podAntiAffinity", "spread = \"one-per-host\""),
+    ("nodeSelector", "node_selector = \"disk=ssd\""),
+    ("priorityClassName", "priority = 1000"),
+    ("minReadySeconds", "rollout = { min_ready = \"10s\" }"),
+    ("maxSurge", "rollout = { max_surge = 1 }"),
+    ("strategy", "rollout = { max_surge = 1 }"),
+    ("progressDeadlineSeconds", "rollout = { progress_deadline = \"10m\" }"),
+    ("horizontalPodAutoscaler", "hpa = { min = 2, max = 10 }"),
+    ("rps", "traffic.users = { from = \"pool:workers\", rps = 50 }"),
+];
+
+/// Hints for unknown keys in a workload's readiness, liveness or startup probe.
+const PROBE_HINTS: KeyHints = &[
+    ("periodSeconds", "period = \"10s\""),
+    ("timeoutSeconds", "timeout = \"1s\""),
+    ("initialDelaySeconds", "initial_delay = \"5s\""),
+    ("failureThreshold", "failure_threshold = 3"),
+    ("successThreshold", "success_threshold = 1"),
+];
+
+/// The hints for the table at a path such as `app.web.readiness`.
+fn hints_for(place: &str) -> KeyHints {
+    let (section, rest) = place.split_once(['.', '[']).unwrap_or((place, ""));
+    match (section, rest.split('.').nth(1)) {
+        ("cluster", _) if rest.is_empty() => CLUSTER_HINTS,
+        ("node_pool", None) => POOL_HINTS,
+        ("app", None) => APP_HINTS,
+        ("app", Some("readiness" | "liveness" | "startup")) => PROBE_HINTS,
+        _ => &[],
+    }
+}
+
+/// Whether two keys are equal, ignoring case, hyphens and underscores.
+fn is_same_key(one: &str, other: &str) -> bool {
+    let letters = |key: &str| key.replace(['_', '-'], "").to_ascii_lowercase();
+    letters(one) == letters(other)
+}
+
+/// If `problem` is about an unknown key that is a Kubernetes field name, sets its help to the scenario equivalent.
+pub(crate) fn add_key_hint(problem: &mut Problem) {
+    if problem.code != code::UNKNOWN_KEY {
+        return;
+    }
+    let mut quoted = problem.message.split('`').skip(1).step_by(2);
+    let (key, place) = (quoted.next().unwrap_or_default(), quoted.next().unwrap_or_default());
+    if let Some((_, here)) = hints_for(place).iter().find(|(theirs, _)| is_same_key(theirs, key)) {
+        problem.help = Some(format!("instead of `{key}`, write {here}"));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::scenario::parse;
+
+    /// A minimal scenario with `line` added to the table that `place` names.
+    fn scenario_text(place: &str, line: &str) -> String {
+        let at = |this: &str| if this == place { line } else { "" };
+        let version = "version = { from = \"1.33\", to = \"1.34\" }";
+        let version = if line.starts_with("version") { "" } else { version };
+        let probe = if place == "probe" { format!("readiness = {{ {line} }}") } else { String::new() };
+        format!(
+            "schema = 1\n[strategy]\nname = \"kops\"\n[cluster]\n{version}\n{}\n[[node_pool]]\nname = \"workers\"\n{}\n\
+             [app.web]\n{}\n{probe}\n",
+            at("cluster"),
+            at("pool"),
+            at("app")
+        )
+    }
+
+    #[test]
+    fn each_kubernetes_field_name_is_rejected_with_a_valid_replacement() {
+        for (place, known) in
+            [("cluster", CLUSTER_HINTS), ("pool", POOL_HINTS), ("app", APP_HINTS), ("probe", PROBE_HINTS)]
+        {
+            for (theirs, here) in known {
+                let refused = parse("plan.toml", &scenario_text(place, &format!("{theirs} = 1")), &[], None);
+                let told = refused.map(|_| ()).expect_err(theirs).to_string();
+                assert!(told.contains(&format!("help: instead of `{theirs}`, write")), "{told}");
+                let accepted = parse("plan.toml", &scenario_text(place, &here.replace(" and ", "\n")), &[], None);
+                assert!(accepted.is_ok(), "{here}: {}", accepted.map(|_| ()).expect_err(here));
+            }
+        }
+    }
+
+    #[test]
+    fn hint_matches_snake_case_as_well_as_camel_case() {
+        let told = parse("plan.toml", &scenario_text("app", "max_unavailable = 1"), &[], None)
+            .map(|_| ())
+            .expect_err("no such key");
+        assert!(told.to_string().contains("instead of `max_unavailable`, write pdb = {"), "{told}");
+    }
+}

@@ -1,0 +1,102 @@
+//! Constructors for setting definitions: the key, type, default, description and source of each scenario setting.
+
+use crate::base::Span;
+use crate::config::quantity::LONGEST;
+use crate::config::{Entry, Kind, Resource, Setting};
+
+/// Builds the source text for a default that is our own estimate, from the reasoning behind it.
+macro_rules! estimate {
+    ($basis:literal) => {
+        concat!("rollproof's estimate: ", $basis)
+    };
+}
+pub(in crate::scenario) use estimate;
+
+/// Defines a setting of any type, without a unit.
+pub(crate) const fn setting(
+    key: &'static str,
+    kind: Kind,
+    default: &'static str,
+    about: &'static str,
+    source: &'static str,
+) -> Setting {
+    Setting { key, about, kind, default, unit: "", source }
+}
+
+/// Defines a setting whose value is a probability distribution of durations.
+pub(crate) const fn dist(
+    key: &'static str,
+    default: &'static str,
+    about: &'static str,
+    source: &'static str,
+) -> Setting {
+    setting(key, Kind::Dist, default, about, source)
+}
+
+/// Defines a duration setting that may be zero.
+pub(crate) const fn span(
+    key: &'static str,
+    default: &'static str,
+    about: &'static str,
+    source: &'static str,
+) -> Setting {
+    setting(key, Kind::Duration { min: Span::ZERO, max: LONGEST }, default, about, source)
+}
+
+/// Defines a duration setting of at least one millisecond, for periods and timeouts.
+pub(crate) const fn period(
+    key: &'static str,
+    default: &'static str,
+    about: &'static str,
+    source: &'static str,
+) -> Setting {
+    setting(key, Kind::Duration { min: Span::millis(1), max: LONGEST }, default, about, source)
+}
+
+/// Defines a boolean setting.
+pub(crate) const fn flag(
+    key: &'static str,
+    default: &'static str,
+    about: &'static str,
+    source: &'static str,
+) -> Setting {
+    setting(key, Kind::Bool, default, about, source)
+}
+
+/// Defines an integer setting with a unit and an inclusive range.
+pub(crate) const fn count(
+    (key, unit): (&'static str, &'static str),
+    (min, max): (u64, u64),
+    default: &'static str,
+    about: &'static str,
+    source: &'static str,
+) -> Setting {
+    Setting { unit, ..setting(key, Kind::Count { min, max }, default, about, source) }
+}
+
+/// A unitless pod request below this many millicores or MiB gets a warning, because it probably means cores or GiB.
+pub(crate) const POD_WARN_BELOW: u64 = 10;
+
+/// A unitless node capacity below this many millicores or MiB gets a warning, because it probably means cores or GiB.
+pub(crate) const NODE_WARN_BELOW: u64 = 100;
+
+/// Defines a CPU or memory setting. A number without a unit that is below `rare` gets a warning.
+pub(crate) const fn resource(
+    (key, of, rare): (&'static str, Resource, u64),
+    (min, max): (u64, u64),
+    default: &'static str,
+    about: &'static str,
+    source: &'static str,
+) -> Setting {
+    Setting { unit: of.unit(), ..setting(key, Kind::Resource { of, min, max, rare }, default, about, source) }
+}
+
+/// Defines a plain scenario table, as opposed to a catalogue entry such as a strategy or fault.
+pub(crate) const fn table(
+    name: &'static str,
+    about: &'static str,
+    settings: &'static [Setting],
+    sources: &'static [&'static str],
+) -> Entry {
+    Entry { name, about, details: "", settings, sources }
+}

@@ -1,0 +1,50 @@
+//! Builds the resolved scenario: TOML with every default filled in. It is written during parsing, so it shows exactly
+//! the values that were read.
+
+use std::fmt::Write;
+
+use crate::config::Item;
+use crate::config::printed::printed_value;
+
+/// A buffer for the TOML text of the resolved scenario.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ResolvedToml {
+    text: String,
+}
+
+impl ResolvedToml {
+    /// Starts a table with a header such as `[cluster.etcd]` or `[[node_pool]]`.
+    pub(crate) fn header(&mut self, header: &str) {
+        if !self.text.is_empty() {
+            self.text.push('\n');
+        }
+        self.line(header);
+    }
+
+    pub(crate) fn line(&mut self, line: &str) {
+        let _ = writeln!(self.text, "{line}");
+    }
+
+    /// Appends `key = value` if the scenario sets the key.
+    pub(crate) fn line_if_set(&mut self, key: &str, item: &Item<'_>) {
+        if let Some(value) = item.value() {
+            self.line(&format!("{key} = {}", printed_value(value)));
+        }
+    }
+
+    pub(crate) fn lines(&mut self, lines: &[String]) {
+        for line in lines {
+            self.line(line);
+        }
+    }
+
+    /// Appends a table header and its lines.
+    pub(crate) fn table(&mut self, header: &str, lines: &[String]) {
+        self.header(header);
+        self.lines(lines);
+    }
+
+    pub(crate) fn text(&self) -> &str {
+        &self.text
+    }
+}

@@ -1,0 +1,239 @@
+//! Definitions and parsed values of scenario tables: regular settings, optional settings and presets.
+
+use crate::config::{Diagnostics, Entry, Item, Place, Problem, Reader, Table, Values, code, nearest, resolved};
+use crate::scenario::context::ReadContext;
+use crate::scenario::platform::cloud::DefaultPreset;
+
+/// The definition of a scenario table's settings.
+#[derive(Debug)]
+pub(crate) struct Section {
+    /// Settings that always have a value.
+    pub(crate) entry: &'static Entry,
+    /// Settings that a keyword such as `none` can leave without a value.
+    pub(crate) optionals: &'static [&'static OptionalSetting],
+}
+
+/// A setting that a keyword can leave without a value, as in `restart = "never"`.
+#[derive(Debug)]
+pub(crate) struct OptionalSetting {
+    /// The definition, as an entry with a single setting.
+    pub(crate) entry: Entry,
+    /// The keyword that means "no value", such as `none` or `never`.
+    pub(crate) word: &'static str,
+    /// Whether an omitted key means "no value" instead of the setting's default.
+    pub(crate) absent: bool,
+}
+
+impl OptionalSetting {
+    /// Placeholder for the description of `entry`. Users see the description of the setting inside it instead.
+    pub(crate) const ABOUT: &str = "A table of the scenario file that holds a single optional setting.";
+
+    /// The setting's key in the scenario table.
+    pub(crate) fn key(&self) -> &'static str {
+        self.entry.settings.first().map_or("", |setting| setting.key)
+    }
+
+    fn source(&self) -> &'static str {
+        self.entry.settings.first().map_or("", |setting| setting.source)
+    }
+
+    /// Reads the setting. The result has no value if the keyword is given or is the default.
+    pub(crate) fn read(&'static self, reader: &mut Reader<'_>) -> OptionalField {
+        let item = reader.optional(self.key());
+        if !item.is_given() && self.absent {
+            return OptionalField { optional: self, values: None, given: None };
+        }
+        if item.is_string() && item.string() == Some(self.word) {
+            return OptionalField { optional: self, values: None, given: Some(item.place()) };
+        }
+        let given = item.is_given().then(|| item.place());
+        OptionalField { optional: self, values: Some(crate::config::read(&self.entry, reader)), given }
+    }
+}
+
+/// The parsed value of an optional setting.
+#[derive(Clone, Debug)]
+pub(crate) struct OptionalField {
+    optional: &'static OptionalSetting,
+    /// `None` if the setting is turned off by its keyword, explicitly or by default.
+    pub(crate) values: Option<Values>,
+    given: Option<Place>,
+}
+
+impl OptionalField {
+    /// Formats the setting as a line of TOML, with its source if it is a default.
+    pub(crate) fn line(&self) -> String {
+        match (&self.values, self.given) {
+            (Some(values), _) => resolved(values).concat(),
+            (None, Some(_)) => format!("{} = \"{}\"", self.optional.key(), self.optional.word),
+            (None, None) => {
+                format!("{} = \"{}\"  # default: {}", self.optional.key(), self.optional.word, self.optional.source())
+            }
+        }
+    }
+}
+
+/// The parsed values of a table's settings.
+#[derive(Clone, Debug)]
+pub(crate) struct Fields {
+    /// The values of the settings that are not optional.
+    pub(crate) values: Values,
+    optionals: Vec<OptionalField>,
+}
+
+impl Fields {
+    /// Reads every setting of `section`. The caller must finish the reader.
+    pub(crate) fn read(section: &'static Section, reader: &mut Reader<'_>) -> Fields {
+        let values = crate::config::read(section.entry, reader);
+        let optionals = section.optionals.iter().map(|optional| optional.read(reader)).collect();
+        Fields { values, optionals }
+    }
+
+    /// Reads the table in `item`, or returns the defaults if `item` is absent or not a table.
+    pub(crate) fn read_or_defaults(section: &'static Section, item: &Item<'_>) -> Fields {
+        item.table().map_or_else(|| Fields::defaults(section), |reader| Fields::read_all(section, reader))
+    }
+
+    /// Reads a table that has only the settings of `section`, and reports any other key.
+    pub(crate) fn read_all(section: &'static Section, mut reader: Reader<'_>) -> Fields {
+        let fields = Fields::read(section, &mut reader);
+        reader.finish();
+        fields
+    }
+
+    /// The default value of every setting in `section`.
+    pub(crate) fn defaults(section: &'static Section) -> Fields {
+        let (table, problems) = (Table::empty(Place::Nowhere), Diagnostics::new());
+        let mut reader = Reader::new(&table, &problems);
+        let fields = Fields::read(section, &mut reader);
+        reader.finish();
+        fields
+    }
+
+    /// The value of the optional setting `key`, or `None` if it is turned off.
+    pub(crate) fn optional(&self, key: &str) -> Option<&Values> {
+        let field = self.optionals.iter().find(|field| field.optional.key() == key);
+        debug_assert!(field.is_some(), "`{}` declares no optional setting `{key}`", self.values.entry().name);
+        field.and_then(|field| field.values.as_ref())
+    }
+
+    /// The location of `key`, or `None` if the scenario does not set it.
+    pub(crate) fn given(&self, key: &str) -> Option<Place> {
+        let optional = self.optionals.iter().find(|field| field.optional.key() == key);
+        optional.map_or_else(|| self.values.given(key), |field| field.given)
+    }
+
+    /// Formats each setting as a line of TOML, with a source comment on each default.
+    pub(crate) fn lines(&self) -> Vec<String> {
+        let mut lines = resolved(&self.values);
+        lines.extend(self.optionals.iter().map(OptionalField::line));
+        lines
+    }
+}
+
+/// Named sets of defaults for the same table, such as the load balancer types.
+#[derive(Debug)]
+pub(crate) struct Presets {
+    /// A description of the table, for the reference documentation.
+    pub(crate) about: &'static str,
+    /// The presets. The first is the default.
+    pub(crate) all: &'static [&'static Section],
+    /// The source cited for the default preset.
+    pub(crate) source: &'static str,
+}
+
+/// The selected preset and its values, including any that the scenario overrides.
+#[derive(Clone, Debug)]
+pub(crate) struct SelectedPreset {
+    /// The preset's name.
+    pub(crate) preset: &'static str,
+    /// The preset's values, with the scenario's overrides applied.
+    pub(crate) fields: Fields,
+    named: bool,
+    source: &'static str,
+}
+
+impl Presets {
+    /// Reads a preset's name, or a table with `preset` and the keys that differ from it.
+    pub(crate) fn read(&'static self, item: &Item<'_>) -> SelectedPreset {
+        self.read_or(item, None)
+    }
+
+    /// Reads a preset name or table. If given, `unsaid` replaces the first preset as the default.
+    pub(crate) fn read_or(&'static self, item: &Item<'_>, unsaid: Option<DefaultPreset>) -> SelectedPreset {
+        let find = |name| self.all.iter().copied().find(|section| section.entry.name == name);
+        let other = unsaid.and_then(|(name, source)| Some((find(name)?, source)));
+        let (first, source) = other.unwrap_or((self.all[0], self.source));
+        let chosen = |section: &'static Section, fields: Option<Fields>, named| {
+            let fields = fields.unwrap_or_else(|| Fields::defaults(section));
+            SelectedPreset { preset: section.entry.name, fields, named, source }
+        };
+        if item.is_string() {
+            let section = self.find_preset(item);
+            return chosen(section.unwrap_or(first), None, section.is_some());
+        }
+        let Some(mut reader) = item.table() else { return chosen(first, None, false) };
+        let preset = reader.optional("preset");
+        let (section, named) = match preset.is_given() {
+            true => (self.find_preset(&preset).unwrap_or(first), true),
+            false => (first, false),
+        };
+        let fields = Fields::read(section, &mut reader);
+        reader.finish();
+        chosen(section, Some(fields), named)
+    }
+
+    fn find_preset(&self, item: &Item<'_>) -> Option<&'static Section> {
+        let names: Vec<(&str, &'static Section)> =
+            self.all.iter().map(|section| (section.entry.name, *section)).collect();
+        item.choice(&names)
+    }
+}
+
+impl SelectedPreset {
+    /// Whether this preset is the default because the scenario names none.
+    pub(crate) const fn is_default(&self) -> bool {
+        !self.named
+    }
+
+    /// Formats the preset name and all settings as lines of TOML.
+    pub(crate) fn lines(&self) -> Vec<String> {
+        let comment = if self.named { String::new() } else { format!("  # default: {}", self.source) };
+        let mut lines = vec![format!("preset = \"{}\"{comment}", self.preset)];
+        lines.extend(self.fields.lines());
+        lines
+    }
+}
+
+/// Returns the index of `name` in `known`, or reports an error that suggests the closest name.
+pub(crate) fn resolve_name<'n>(
+    problems: &Diagnostics,
+    item: &Item<'_>,
+    name: &str,
+    what: &str,
+    known: impl Iterator<Item = &'n str> + Clone,
+) -> Option<usize> {
+    let found = known.clone().position(|candidate| candidate == name);
+    // An empty known name failed to parse and may be the intended one, so avoid a follow-on error.
+    if found.is_none() && !known.clone().any(str::is_empty) {
+        let message = format!("`{}`: there is no {what} `{name}`", item.path());
+        let help = match nearest(name, known.clone()) {
+            Some(meant) => format!("did you mean `{meant}`?"),
+            None => match known.take(6).map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ") {
+                none if none.is_empty() => format!("the scenario defines no {what}"),
+                names => format!("known names include {names}"),
+            },
+        };
+        problems.report(Problem::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
+    }
+    found
+}
+
+impl ReadContext<'_> {
+    /// Records a preset if it came from the cloud provider's defaults instead of from the scenario.
+    pub(crate) fn record_default_preset(&mut self, what: &str, chosen: &SelectedPreset) {
+        if self.cloud.is_some() && chosen.is_default() {
+            self.presets.insert(format!("`{}` {what}", chosen.preset));
+        }
+    }
+}

@@ -1,0 +1,66 @@
+//! `[[actor]]`: other automation that runs during the upgrade, such as an autoscaler or descheduler.
+
+use crate::config::{Item, Problem, Reader, Values, code, resolved};
+use crate::scenario::context::{ReadContext, quoted};
+use crate::strategy::Actor;
+use crate::strategy::beside::{BesideEntry, CATALOG, find};
+use crate::world::spec::Spec;
+
+/// An `[[actor]]` table: automation that runs alongside the upgrade strategy, with its settings.
+#[derive(Clone, Debug)]
+pub struct Beside {
+    /// The catalogue entry that builds the actor.
+    pub entry: &'static BesideEntry,
+    /// The actor's settings.
+    pub values: Values,
+}
+
+impl Beside {
+    /// Builds the actor in its initial state.
+    pub fn actor(&self) -> Box<dyn Actor> {
+        (self.entry.build)(&self.values)
+    }
+}
+
+/// Reads all `[[actor]]` tables.
+pub(crate) fn read(lower: &mut ReadContext<'_>, item: &Item<'_>, spec: &Spec) -> Vec<Beside> {
+    item.tables().into_iter().filter_map(|reader| read_actor(lower, reader, spec)).collect()
+}
+
+fn read_actor(lower: &mut ReadContext<'_>, mut reader: Reader<'_>, spec: &Spec) -> Option<Beside> {
+    let item = reader.required("name");
+    let Some(entry) = item.string().and_then(|name| lookup_actor(lower, &item, name)) else {
+        reader.abandon();
+        return None;
+    };
+    let scales = spec.pools.iter().any(|pool| pool.size.is_some());
+    if entry.entry.name == "cluster-autoscaler" && !scales {
+        let message = "the cluster-autoscaler has nothing to scale: no node pool sets `max_size`";
+        let help = "set `min_size` and `max_size` in a `[[node_pool]]`";
+        lower.problems.report(Problem::warning(code::VALUE, message, item.place()).help(help));
+    }
+    lower.page.header("[[actor]]");
+    lower.page.line(&format!("name = {}", quoted(entry.entry.name)));
+    let values = crate::config::read(entry.entry, &mut reader);
+    reader.finish();
+    lower.page.lines(&resolved(&values));
+    Some(Beside { entry, values })
+}
+
+fn lookup_actor(lower: &ReadContext<'_>, item: &Item<'_>, name: &str) -> Option<&'static BesideEntry> {
+    match find(name) {
+        Ok(entry) => Some(entry),
+        Err(unknown) => {
+            let help = match unknown.nearest {
+                Some(meant) => format!("did you mean `{meant}`?"),
+                None => {
+                    let names: Vec<String> = CATALOG.iter().map(|actor| format!("`{}`", actor.entry.name)).collect();
+                    format!("available actors: {}", names.join(", "))
+                }
+            };
+            let problem = Problem::error(code::UNKNOWN_CHOICE, unknown.to_string(), item.place());
+            lower.problems.report(problem.help(help));
+            None
+        }
+    }
+}

@@ -1,0 +1,250 @@
+//! `[[fault]]`: which faults to inject, into which targets and when.
+//!
+//! `target = "each"` creates one fault per possible target. With `at` they all fire together, as a common-cause
+//! failure; with `every` each target fails independently.
+
+use crate::base::{Ratio, Span, Time};
+use crate::config::quantity::{LONGEST, span};
+use crate::config::{Item, Problem, Reader, code, resolved};
+use crate::fault::{Aim, FaultEntry, FaultSpec, PlanUnit, Target, Trigger};
+use crate::scenario::context::{ReadContext, quoted};
+use crate::world::messages::fact::StepPhase;
+use crate::world::spec::{ClusterLayout, Spec};
+
+/// The value of `lasting` for a fault that never recovers.
+const NEVER: &str = "never";
+
+/// The value of `target` that selects every possible target.
+const EACH: &str = "each";
+
+/// The cluster whose nodes, pods and workloads a fault can name.
+#[derive(Clone, Copy)]
+pub(crate) struct Cluster<'c> {
+    pub(crate) spec: &'c Spec,
+    pub(crate) layout: &'c ClusterLayout,
+}
+
+impl Cluster<'_> {
+    /// Converts the name of a node listed in `nodes` into its positional name, such as `workers-2`.
+    fn positional_name(self, name: &str) -> Option<String> {
+        let pools = self.spec.pools.iter().map(|pool| pool.name.as_str()).zip(&self.layout.pools);
+        std::iter::once(("master", &self.layout.control_plane)).chain(pools).find_map(|(prefix, group)| {
+            Some(format!("{prefix}-{}", group.nodes.iter().position(|node| node.name == name)? + 1))
+        })
+    }
+}
+
+/// The faults of a scenario.
+#[derive(Default)]
+pub(crate) struct Faults {
+    pub(crate) specs: Vec<FaultSpec>,
+    /// The faults that fire at a percentage of the upgrade, by index in `specs`. The public [`Trigger`] cannot get a
+    /// variant for this, so their trigger is the placeholder that [`percentage_trigger`] returns.
+    pub(crate) shares: Vec<(usize, Ratio)>,
+}
+
+/// When the faults of one `[[fault]]` table fire.
+#[derive(Clone, Copy)]
+struct Timing {
+    trigger: Trigger,
+    share: Option<Ratio>,
+}
+
+impl From<Trigger> for Timing {
+    fn from(trigger: Trigger) -> Timing {
+        Timing { trigger, share: None }
+    }
+}
+
+/// The placeholder trigger of a fault that fires `offset` after a percentage of the upgrade. No tool reports this
+/// phase.
+const fn percentage_trigger(offset: Span) -> Trigger {
+    Trigger::Phase { unit: PlanUnit::Cluster, phase: StepPhase::Transition, offset }
+}
+
+/// Whether `trigger` is the placeholder for a fault that fires at a percentage of the upgrade.
+pub(crate) fn is_percentage_trigger(trigger: Trigger) -> bool {
+    matches!(trigger, Trigger::Phase { offset, .. } if trigger == percentage_trigger(offset))
+}
+
+/// Reads all `[[fault]]` tables.
+pub(crate) fn read(lower: &mut ReadContext<'_>, item: &Item<'_>, cluster: Cluster<'_>) -> Faults {
+    let mut faults = Faults::default();
+    for (specs, share) in item.tables().into_iter().filter_map(|reader| read_fault(lower, reader, cluster)) {
+        let indices = faults.specs.len()..faults.specs.len() + specs.len();
+        faults.shares.extend(indices.filter_map(|index| Some((index, share?))));
+        faults.specs.extend(specs);
+    }
+    faults
+}
+
+/// Reads one `[[fault]]` table. Returns a fault per target, and the percentage of the upgrade at which they fire, if
+/// any.
+fn read_fault(
+    lower: &mut ReadContext<'_>,
+    mut reader: Reader<'_>,
+    cluster: Cluster<'_>,
+) -> Option<(Vec<FaultSpec>, Option<Ratio>)> {
+    let kind_item = reader.required("kind");
+    let Some(kind) = kind_item.string().and_then(|name| lookup_fault_kind(lower, &kind_item, name)) else {
+        reader.abandon();
+        return None;
+    };
+    lower.page.header("[[fault]]");
+    lower.page.line(&format!("kind = {}", quoted(kind.entry.name)));
+    let targets = read_targets(lower, &mut reader, kind, cluster);
+    let trigger = read_timing(lower, &mut reader, cluster);
+    let lasting = match &kind.lasting {
+        None => Some(None),
+        Some(default) => read_duration(lower, &reader.optional("lasting"), default.default, default.source),
+    };
+    let values = crate::config::read(kind.entry, &mut reader);
+    reader.finish();
+    lower.page.lines(&resolved(&values));
+    let (Timing { trigger, share }, lasting) = (trigger?, lasting?);
+    let one = |target: Target| FaultSpec { kind, values: values.clone(), target, trigger, lasting };
+    Some((targets?.into_iter().map(one).collect(), share))
+}
+
+fn lookup_fault_kind(lower: &ReadContext<'_>, item: &Item<'_>, name: &str) -> Option<&'static FaultEntry> {
+    match lower.own.find_fault(name) {
+        Ok(kind) => Some(kind),
+        Err(unknown) => {
+            let help = match unknown.nearest {
+                Some(meant) => format!("did you mean `{meant}`?"),
+                None => {
+                    let all = lower.own.all_faults();
+                    let names: Vec<String> = all.map(|kind| format!("`{}`", kind.entry.name)).collect();
+                    format!("available fault kinds: {}", names.join(", "))
+                }
+            };
+            let problem = Problem::error(code::UNKNOWN_CHOICE, unknown.to_string(), item.place());
+            lower.problems.report(problem.help(help));
+            None
+        }
+    }
+}
+
+fn read_targets(
+    lower: &mut ReadContext<'_>,
+    reader: &mut Reader<'_>,
+    kind: &FaultEntry,
+    cluster: Cluster<'_>,
+) -> Option<Vec<Target>> {
+    match kind.aim {
+        Aim::Api => return Some(vec![Target::Api]),
+        Aim::Plan => return Some(vec![Target::Plan]),
+        Aim::Account => return Some(vec![Target::Account]),
+        Aim::Cluster => return Some(vec![Target::Cluster]),
+        Aim::Node | Aim::VolumeHost | Aim::Master | Aim::Pod => {}
+        Aim::Zone | Aim::Group | Aim::App | Aim::Webhook => {}
+    }
+    let item = reader.required("target");
+    let label = item.string()?;
+    lower.page.line(&format!("target = {}", quoted(label)));
+    if label == EACH {
+        return Some(Target::all(kind.aim, cluster.spec));
+    }
+    let resolve = |label: &str| Target::resolve(label, kind.aim, cluster.spec);
+    match resolve(label).or_else(|unknown| cluster.positional_name(label).map_or(Err(unknown), |label| resolve(&label)))
+    {
+        Ok(target) => Some(vec![target]),
+        Err(unknown) => {
+            let problem = Problem::error(code::UNKNOWN_CHOICE, unknown.what, item.place());
+            lower.problems.report(problem.help(unknown.help));
+            None
+        }
+    }
+}
+
+/// Reads when a fault fires, from either `at` or `every`.
+fn read_timing(lower: &mut ReadContext<'_>, reader: &mut Reader<'_>, cluster: Cluster<'_>) -> Option<Timing> {
+    let every = reader.optional("every");
+    match every.is_given() {
+        false => read_at(lower, reader, cluster),
+        true => read_every(lower, reader, &every).map(Timing::from),
+    }
+}
+
+/// Reads a recurring fault's mean time between failures, such as `every = "30d"`.
+fn read_every(lower: &mut ReadContext<'_>, reader: &mut Reader<'_>, every: &Item<'_>) -> Option<Trigger> {
+    for other in ["at", "offset"].map(|key| reader.optional(key)) {
+        if other.is_given() {
+            let problem = Problem::error(
+                code::VALUE,
+                "a recurring fault (`every`) cannot also set `at` or `offset`",
+                other.place(),
+            );
+            lower.problems.report(problem.help("use `every` for a recurring fault, or `at` for a single one"));
+        }
+    }
+    let mean = every.span_within(Span::secs(1)..=LONGEST)?;
+    lower.page.line(&format!("every = \"{mean}\""));
+    Some(Trigger::Every(mean))
+}
+
+/// Reads `at = "5m"`, `at = "50%"` or `at = "master-2:transition"`, each with an optional `offset`.
+fn read_at(lower: &mut ReadContext<'_>, reader: &mut Reader<'_>, cluster: Cluster<'_>) -> Option<Timing> {
+    let (at, offset_item) = (reader.required("at"), reader.optional("offset"));
+    let offset = offset_item.span();
+    if offset_item.is_given() && offset.is_none() {
+        return None;
+    }
+    let offset = offset.unwrap_or(Span::ZERO);
+    let text = at.is_string().then(|| at.string()).flatten();
+    let trigger = match text {
+        Some(text) if text.trim_end().ends_with('%') => {
+            read_percentage(lower, &at).map(|share| Timing { trigger: percentage_trigger(offset), share: Some(share) })
+        }
+        // Text that starts like a number is parsed as a time, so that a typo in it is not reported as an unknown phase.
+        Some(text) if !text.trim_start().starts_with(|c: char| c.is_ascii_digit() || c == '-') => {
+            let resolve = |text: &str| Trigger::phase(text, offset, cluster.spec);
+            let by_node_name = || {
+                let (node, phase) = text.split_once(':')?;
+                Some(resolve(&format!("{}:{phase}", cluster.positional_name(node)?)))
+            };
+            match resolve(text).or_else(|unknown| by_node_name().unwrap_or(Err(unknown))) {
+                Ok(trigger) => Some(trigger.into()),
+                Err(unknown) => {
+                    let problem = Problem::error(code::UNKNOWN_CHOICE, unknown.what, at.place());
+                    lower.problems.report(problem.help(unknown.help));
+                    None
+                }
+            }
+        }
+        Some(_) | None => at.span().map(|span| Trigger::At(Time::ZERO + span + offset).into()),
+    };
+    lower.page.line(&format!("at = {}", quoted(text.unwrap_or_default())));
+    lower.page.line(&format!("offset = \"{offset}\""));
+    trigger
+}
+
+/// Reads `at = "50%"`: a fraction of the worker nodes to upgrade, which must be above zero.
+fn read_percentage(lower: &ReadContext<'_>, at: &Item<'_>) -> Option<Ratio> {
+    let share = at.ratio()?;
+    if share == Ratio::ZERO {
+        let problem = Problem::error(code::VALUE, "a fault's share of the upgrade must be above 0%", at.place());
+        lower.problems.report(problem.help("use `at = \"0s\"` for a fault that is present from the start"));
+        return None;
+    }
+    Some(share)
+}
+
+/// Reads a fault's duration. Returns `None` after reporting an error, and `Some(None)` if the fault never recovers.
+fn read_duration(lower: &mut ReadContext<'_>, item: &Item<'_>, default: Span, source: &str) -> Option<Option<Span>> {
+    if !item.is_given() {
+        lower.page.line(&format!("lasting = \"{default}\"  # default: {source}"));
+        return Some(Some(default));
+    }
+    if item.is_string() && item.string() == Some(NEVER) {
+        lower.page.line(&format!("lasting = \"{NEVER}\""));
+        return Some(None);
+    }
+    let lasting = item.span_within(Span::millis(1)..=LONGEST)?;
+    debug_assert!(
+        span(&lasting.to_string()) == Ok(lasting),
+        "a fault's printed duration does not parse back to the same value"
+    );
+    lower.page.line(&format!("lasting = \"{lasting}\""));
+    Some(Some(lasting))
+}

@@ -1,0 +1,351 @@
+//! `[objective]`: the limits that an upgrade is checked against. `[limits]`: the maximum length of a simulation run.
+
+use super::strategy::Chosen;
+use crate::base::{ColdSort, Span};
+use crate::config::quantity::LONGEST;
+use crate::config::{Item, Kind, Problem, Setting, code};
+use crate::observe::laws::{self, Completion, Objective};
+use crate::scenario::context::{ReadContext, quoted};
+use crate::scenario::settings::record::{count, period, setting, span, table};
+use crate::scenario::settings::section::{Fields, OptionalSetting, Section, resolve_name};
+
+/// Limits on the length of a simulation run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Limits {
+    /// The simulated time limit. A run that exceeds it is undecided.
+    pub horizon: Span,
+    /// The maximum number of simulation events. A run that exceeds it is undecided.
+    pub events: u64,
+    /// How long client traffic continues after the upgrade ends.
+    pub tail: Span,
+}
+
+const ZERO_DOWNTIME: &str = "rollproof's choice: the default objective is zero downtime";
+/// The value that removes a limit.
+const ANY: &str = "any";
+/// The key that limits the time at risk of dropping requests. For runs with faults, it replaces the limit derived from
+/// the same faults without an upgrade.
+pub const EXPOSED_KEY: &str = "max_exposed";
+
+pub(crate) static OBJECTIVE: Section = Section {
+    entry: &table(
+        "objective",
+        "The limits that an upgrade must stay within for the verdict to be HOLDS.",
+        &OBJECTIVE_SETTINGS,
+        &[ZERO_DOWNTIME],
+    ),
+    optionals: &[&MAX_LOST, &MAX_EXPOSED, &QUORUM_BREAKS, &MAX_API_GAP, &MAX_API_DEGRADED],
+};
+static OBJECTIVE_SETTINGS: [Setting; 1] = [setting(
+    "completion",
+    Kind::Choice(&["must-complete", "may-stop-safely"]),
+    "\"must-complete\"",
+    "Whether the upgrade must finish (`must-complete`), or may fail or stall as long as the other limits are met \
+     (`may-stop-safely`).",
+    ZERO_DOWNTIME,
+)];
+static MAX_LOST: OptionalSetting = OptionalSetting {
+    entry: table("max-lost", OptionalSetting::ABOUT, &MAX_LOST_SETTING, &[ZERO_DOWNTIME]),
+    word: ANY,
+    absent: false,
+};
+static MAX_LOST_SETTING: [Setting; 1] = [count(
+    ("max_lost", "requests"),
+    (0, i64::MAX as u64),
+    "0",
+    "Maximum number of client requests that may be lost. `any` means no limit.",
+    ZERO_DOWNTIME,
+)];
+static MAX_EXPOSED: OptionalSetting = OptionalSetting {
+    entry: table("max-exposed", OptionalSetting::ABOUT, &MAX_EXPOSED_SETTING, &[ZERO_DOWNTIME]),
+    word: ANY,
+    absent: false,
+};
+static MAX_EXPOSED_SETTING: [Setting; 1] = [span(
+    "max_exposed",
+    "\"0s\"",
+    "Maximum time that workloads may be at risk of dropping requests, even if none is dropped. Unlimited (`any`) if \
+     you set only `max_lost`.",
+    ZERO_DOWNTIME,
+)];
+static QUORUM_BREAKS: OptionalSetting = OptionalSetting {
+    entry: table("quorum-breaks", OptionalSetting::ABOUT, &QUORUM_BREAKS_SETTING, &[ZERO_DOWNTIME]),
+    word: ANY,
+    absent: false,
+};
+static QUORUM_BREAKS_SETTING: [Setting; 1] = [count(
+    ("quorum_breaks", "quorum losses"),
+    (0, i64::MAX as u64),
+    "0",
+    "Maximum number of times that etcd may lose quorum. `any` means no limit.",
+    ZERO_DOWNTIME,
+)];
+static MAX_API_GAP: OptionalSetting = OptionalSetting {
+    entry: table("max-api-gap", OptionalSetting::ABOUT, &MAX_API_GAP_SETTING, &[ZERO_DOWNTIME]),
+    word: ANY,
+    absent: true,
+};
+static MAX_API_GAP_SETTING: [Setting; 1] = [span(
+    "max_api_gap",
+    "\"5s\"",
+    "Longest allowed Kubernetes API outage, during which no API request can succeed. `any` means no limit.",
+    ZERO_DOWNTIME,
+)];
+static MAX_API_DEGRADED: OptionalSetting = OptionalSetting {
+    entry: table("max-api-degraded", OptionalSetting::ABOUT, &MAX_API_DEGRADED_SETTING, &[ZERO_DOWNTIME]),
+    word: ANY,
+    absent: true,
+};
+static MAX_API_DEGRADED_SETTING: [Setting; 1] = [span(
+    "max_api_degraded",
+    "\"0s\"",
+    "The upgrade is refuted if the Kubernetes API is partly unavailable for longer than this in total. `any` \
+     means no limit.",
+    ZERO_DOWNTIME,
+)];
+
+/// The keys of `[objective]` that `[objective.faults.N]` does not have.
+pub(crate) static WITHOUT_FAULTS: Section = Section {
+    entry: &table("duration", "The time limit for the whole upgrade.", &[], &[NO_DEADLINE]),
+    optionals: &[&MAX_DURATION],
+};
+const NO_DEADLINE: &str = "rollproof's choice: an upgrade may take any time unless you set a limit";
+static MAX_DURATION: OptionalSetting = OptionalSetting {
+    entry: table("max-duration", OptionalSetting::ABOUT, &MAX_DURATION_SETTING, &[NO_DEADLINE]),
+    word: ANY,
+    absent: true,
+};
+static MAX_DURATION_SETTING: [Setting; 1] = [period(
+    "max_duration",
+    "\"4h\"",
+    "Maximum duration of the upgrade, including any time that it waits for a maintenance window. It does not apply to \
+     runs in which `prove` injects faults. `any` means no limit.",
+    NO_DEADLINE,
+)];
+
+/// The number of maintenance windows that the default time limit covers. Estimate: a week of daily windows.
+const WINDOWS_SIMULATED: u64 = 7;
+
+pub(crate) static LIMITS: Section = Section {
+    entry: &table("limits", "Limits on the length of a simulation run.", &LIMITS_SETTINGS, &["rollproof"]),
+    optionals: &[],
+};
+/// Event and write numbers are 32-bit. This leaves a margin, because a restore makes several writes at once.
+const EVENTS_MAX: u64 = 4_000_000_000;
+
+static LIMITS_SETTINGS: [Setting; 3] = [
+    period(
+        "horizon",
+        "\"24h\"",
+        "Simulated time limit. A run that exceeds it ends with the verdict UNDECIDED. The default is extended to cover \
+         seven maintenance windows and `objective.max_duration`.",
+        "rollproof's choice: the simulated time limit is 24 h, because no upgrade should take longer",
+    ),
+    count(
+        ("events", "events"),
+        (1, EVENTS_MAX),
+        "100000000",
+        "Maximum number of simulation events. A run that exceeds it ends with the verdict UNDECIDED.",
+        "rollproof's choice: the event limit is about 1,000 times the number of events in the example scenario \
+         book-ch18",
+    ),
+    span(
+        "tail",
+        "\"1m\"",
+        "How long client traffic continues after the upgrade ends, to catch late request failures.",
+        "rollproof's choice: traffic continues for a minute after the upgrade, because late request failures appear \
+         within seconds",
+    ),
+];
+
+/// A scenario's objectives for runs without and with injected faults.
+pub(crate) struct Objectives {
+    /// The objective for runs without faults.
+    pub(crate) plain: Objective,
+    /// The objectives from `[objective.faults.N]`, sorted by the number of faults `N`, which is at least 1.
+    pub(crate) faults: Vec<(u32, Objective)>,
+    /// The time limit for the upgrade without faults.
+    pub(crate) max_duration: Option<Span>,
+}
+
+/// The largest `N` in `[objective.faults.N]`.
+pub(crate) const FAULTS_MAX: u32 = 9;
+
+/// Reads `[objective]` and any `[objective.faults.N]`.
+pub(crate) fn read(lower: &mut ReadContext<'_>, item: &Item<'_>) -> Objectives {
+    let Some(mut reader) = item.table() else {
+        let plain = objective_without_faults(lower, &Fields::defaults(&OBJECTIVE), None);
+        return Objectives { plain, faults: Vec::new(), max_duration: None };
+    };
+    let fields = Fields::read(&OBJECTIVE, &mut reader);
+    let named = read_invariants(lower, &reader.optional("laws"));
+    let duration = Fields::read(&WITHOUT_FAULTS, &mut reader);
+    let by_number = reader.optional("faults");
+    reader.finish();
+    let plain = objective_without_faults(lower, &fields, named);
+    let max_duration = read_max_duration(lower, &duration, &plain);
+    let mut faults = Vec::new();
+    for (key, item) in by_number.entries() {
+        let number = key.name.parse().ok().filter(|number| (1..=FAULTS_MAX).contains(number));
+        let (Some(number), Some(mut reader)) = (number, item.table()) else {
+            let message = format!(
+                "invalid entry `{}` in `objective.faults`: each entry must be a table named after a number of faults",
+                key.name
+            );
+            let help = format!("use a number from 1 to {FAULTS_MAX}, as in [objective.faults.1]");
+            lower.problems.report(Problem::error(code::VALUE, message, key.place).help(help));
+            continue;
+        };
+        let fields = Fields::read(&OBJECTIVE, &mut reader);
+        let named = read_invariants(lower, &reader.optional("laws"));
+        reader.finish();
+        faults.push((number, objective_with_faults(lower, number, &fields, named, &plain)));
+    }
+    faults.cold_sort_by_key(|(number, _)| *number);
+    Objectives { plain, faults, max_duration }
+}
+
+fn read_max_duration(lower: &mut ReadContext<'_>, fields: &Fields, objective: &Objective) -> Option<Span> {
+    let key = MAX_DURATION.key();
+    let (most, place) = (fields.optional(key)?.span(key), fields.given(key)?);
+    lower.page.lines(&fields.lines());
+    if !objective.laws.contains(&laws::COMPLETION) {
+        let message = "`objective.max_duration` has no effect unless `objective.laws` includes \"completion\"";
+        lower.problems.report(Problem::warning(code::VALUE, message, place));
+    }
+    Some(most)
+}
+
+/// The default objective for runs with faults: `plain`, except that the upgrade may lose requests and may stop safely.
+/// Unless `[objective.faults.N]` limits the time at risk of dropping requests, that time is compared with a run that
+/// has the same faults but no upgrade.
+pub fn of_any_plan(plain: &Objective) -> Objective {
+    Objective { max_lost: None, completion: Completion::MayStopSafely, ..plain.clone() }
+}
+
+/// Builds the objective of `[objective.faults.N]`, using the defaults for runs with faults for omitted keys.
+fn objective_with_faults(
+    lower: &mut ReadContext<'_>,
+    number: u32,
+    fields: &Fields,
+    named: Option<Vec<&'static str>>,
+    plain: &Objective,
+) -> Objective {
+    let (own, any) = (objective_from_fields(fields, named.clone()), of_any_plan(plain));
+    let given = |key: &str| fields.given(key).is_some();
+    let objective = Objective {
+        max_lost: if given("max_lost") { own.max_lost } else { any.max_lost },
+        max_exposed: if given(EXPOSED_KEY) { own.max_exposed } else { any.max_exposed },
+        quorum_breaks: if given("quorum_breaks") { own.quorum_breaks } else { any.quorum_breaks },
+        max_api_gap: if given("max_api_gap") { own.max_api_gap } else { any.max_api_gap },
+        max_api_degraded: if given("max_api_degraded") { own.max_api_degraded } else { any.max_api_degraded },
+        completion: if given("completion") { own.completion } else { any.completion },
+        laws: if named.is_some() { own.laws } else { any.laws },
+    };
+    // Omit a default `max_exposed`: written out, it would replace the limit derived from the run without an upgrade.
+    let lines = objective_entries(&objective).into_iter().filter(|(key, _)| *key != EXPOSED_KEY || given(EXPOSED_KEY));
+    let lines: Vec<String> =
+        lines.map(|(key, value)| format!("{key} = {value}{}", default_comment(given(key)))).collect();
+    lower.page.table(&format!("[objective.faults.{number}]"), &lines);
+    print_invariants(lower, &objective, named.is_some());
+    objective
+}
+
+/// Each key of an objective except `laws`, with its value as TOML.
+pub fn objective_entries(objective: &Objective) -> [(&'static str, String); 6] {
+    let any = || quoted(ANY);
+    let count = |most: Option<u64>| most.map_or_else(any, |most| most.to_string());
+    let span = |most: Option<Span>| most.map_or_else(any, |most| quoted(&most.to_string()));
+    let completion = match objective.completion {
+        Completion::MustComplete => "must-complete",
+        Completion::MayStopSafely => "may-stop-safely",
+    };
+    [
+        ("completion", quoted(completion)),
+        ("max_lost", count(objective.max_lost)),
+        (EXPOSED_KEY, span(objective.max_exposed)),
+        ("quorum_breaks", count(objective.quorum_breaks)),
+        ("max_api_gap", span(objective.max_api_gap)),
+        ("max_api_degraded", span(objective.max_api_degraded)),
+    ]
+}
+
+/// Builds an objective from a table's values. `named` lists the invariants to check, and defaults to every invariant.
+fn objective_from_fields(fields: &Fields, named: Option<Vec<&'static str>>) -> Objective {
+    // Losing a request implies time at risk, so setting only `max_lost` makes `max_exposed` unlimited.
+    let only_lost = fields.given("max_lost").is_some() && fields.given(EXPOSED_KEY).is_none();
+    Objective {
+        max_lost: fields.optional("max_lost").map(|values| values.count("max_lost")),
+        max_exposed: fields.optional(EXPOSED_KEY).map(|values| values.span(EXPOSED_KEY)).filter(|_| !only_lost),
+        quorum_breaks: fields.optional("quorum_breaks").map(|values| values.count("quorum_breaks")),
+        max_api_gap: fields.optional("max_api_gap").map(|values| values.span("max_api_gap")),
+        max_api_degraded: fields.optional("max_api_degraded").map(|values| values.span("max_api_degraded")),
+        completion: match fields.values.choice("completion") {
+            "may-stop-safely" => Completion::MayStopSafely,
+            _ => Completion::MustComplete,
+        },
+        laws: named.unwrap_or_else(|| laws::CATALOG.iter().map(laws::Law::name).collect()),
+    }
+}
+
+/// Builds the objective of `[objective]` and adds it to the resolved scenario.
+fn objective_without_faults(
+    lower: &mut ReadContext<'_>,
+    fields: &Fields,
+    named: Option<Vec<&'static str>>,
+) -> Objective {
+    let laws_given = named.is_some();
+    let objective = objective_from_fields(fields, named);
+    let lines = fields.lines().into_iter().map(|line| match line.split(' ').next() {
+        Some(EXPOSED_KEY) if objective.max_exposed.is_none() => format!("{EXPOSED_KEY} = \"{ANY}\""),
+        Some(_) | None => line,
+    });
+    lower.page.table("[objective]", &lines.collect::<Vec<_>>());
+    print_invariants(lower, &objective, laws_given);
+    objective
+}
+
+fn print_invariants(lower: &mut ReadContext<'_>, objective: &Objective, given: bool) {
+    let names: Vec<String> = objective.laws.iter().map(|law| quoted(law)).collect();
+    lower.page.line(&format!("laws = [{}]{}", names.join(", "), default_comment(given)));
+}
+
+/// The `# default:` comment for an objective key, or an empty string if the scenario sets the key.
+fn default_comment(given: bool) -> String {
+    if given { String::new() } else { format!("  # default: {ZERO_DOWNTIME}") }
+}
+
+/// Reads the invariant names in `laws`, and reports unknown ones. `None` if the key is absent.
+fn read_invariants(lower: &ReadContext<'_>, item: &Item<'_>) -> Option<Vec<&'static str>> {
+    item.value()?;
+    let known = laws::CATALOG.iter().map(laws::Law::name);
+    let mut found = Vec::new();
+    for law in item.items() {
+        let index = law.string().and_then(|name| resolve_name(lower.problems, &law, name, "invariant", known.clone()));
+        found.extend(index.map(|index| laws::CATALOG[index].name()));
+    }
+    Some(found)
+}
+
+/// Reads `[limits]`. The default time limit is extended if the upgrade is expected or allowed to take longer.
+pub(crate) fn limits(
+    lower: &mut ReadContext<'_>,
+    item: &Item<'_>,
+    strategy: &Chosen,
+    max_duration: Option<Span>,
+) -> Limits {
+    let fields = Fields::read_or_defaults(&LIMITS, item);
+    let (mut horizon, mut lines) = (fields.values.span("horizon"), fields.lines());
+    let window = strategy.actor().maintenance_window().filter(|window| window.lasts < window.every);
+    let windows = window.map(|window| window.opens + window.every * WINDOWS_SIMULATED);
+    let allowed = max_duration.map(|most| most + fields.values.span("tail") + Span::secs(1));
+    let needed = windows.max(allowed).map_or(Span::ZERO, |needed| (strategy.start() + needed).min(LONGEST));
+    if fields.given("horizon").is_none() && needed > horizon {
+        horizon = needed;
+        let why = "extended to cover the maintenance windows and `objective.max_duration`";
+        lines.retain(|line| !line.starts_with("horizon "));
+        lines.insert(0, format!("horizon = \"{horizon}\"  # default: {why}"));
+    }
+    lower.page.table("[limits]", &lines);
+    Limits { horizon, events: fields.values.count("events"), tail: fields.values.span("tail") }
+}

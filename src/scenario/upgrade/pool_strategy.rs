@@ -1,0 +1,194 @@
+//! `[node_pool.strategy]`: a node pool's own rolling settings, or its own upgrade tool.
+
+use serde_json::{Map, Value as Json, json};
+
+use super::strategy::Chosen;
+use crate::base::Id;
+use crate::config::{Diagnostics, Item, Key, Problem, Table, Value, ValueKind, Values, code, nearest, resolved};
+use crate::scenario::context::{ReadContext, closed_object, properties, quoted};
+use crate::scenario::platform::pool::ParsedPool;
+use crate::strategy::Actor;
+use crate::strategy::per_pool::{POOL_TOOLS, PoolStrategy, PoolTool, can_combine};
+use crate::world::ids::PoolId;
+
+/// A parsed `[node_pool.strategy]` table, before it inherits from `[strategy]`.
+pub(crate) struct ParsedPoolStrategy {
+    tool: &'static PoolTool,
+    values: Values,
+}
+
+impl ParsedPoolStrategy {
+    /// The pool's settings. A pool with the cluster's tool inherits the settings that it omits.
+    pub(crate) fn values(&self, cluster: &Chosen) -> Values {
+        if self.tool.name() == cluster.name() {
+            self.values.with_fallback(&cluster.values)
+        } else {
+            self.values.clone()
+        }
+    }
+}
+
+/// The upgrade tools and settings of the node pools that override `[strategy]`.
+#[derive(Clone, Debug)]
+pub(crate) struct PoolStrategies {
+    cluster: &'static PoolTool,
+    pools: Vec<PoolStrategy>,
+}
+
+/// Reads a pool's `strategy` table, if it has one. `is_upgraded` is the pool's `upgrade` key.
+pub(crate) fn read(lower: &mut ReadContext<'_>, item: &Item<'_>, is_upgraded: bool) -> Option<ParsedPoolStrategy> {
+    let mut reader = item.table()?;
+    let name = reader.optional("name");
+    let Some(tool) = select_tool(lower, item, &name) else {
+        reader.abandon();
+        return None;
+    };
+    let values = Values::read_keys(tool.strategy.entry, tool.keys, &mut reader);
+    reader.finish();
+    if !is_upgraded {
+        let message = format!("`{}` has no effect: the node pool has `upgrade = false`", item.path());
+        lower.problems.report(Problem::warning(code::VALUE, message, item.place()));
+    }
+    lower.page.header("[node_pool.strategy]");
+    if name.is_given() {
+        lower.page.line(&format!("name = {}", quoted(tool.name())));
+    }
+    let inherits = lower.strategy.as_deref() == Some(tool.name());
+    for (setting, line) in tool.strategy.entry.settings.iter().zip(resolved(&values)) {
+        if !tool.keys.contains(&setting.key) {
+            continue;
+        }
+        match inherits && values.given(setting.key).is_none() {
+            true => lower.page.line(&format!("# {}: as in [strategy]", setting.key)),
+            false => lower.page.line(&line),
+        }
+    }
+    Some(ParsedPoolStrategy { tool, values })
+}
+
+/// Selects the pool's upgrade tool. Reports an error if it cannot be simulated with the cluster's strategy.
+fn select_tool(lower: &ReadContext<'_>, table: &Item<'_>, name: &Item<'_>) -> Option<&'static PoolTool> {
+    // A missing or unknown name is reported with `[strategy]`.
+    let strategy = lower.own.find_strategy(lower.strategy.as_deref()?).ok()?;
+    let Some(cluster) = POOL_TOOLS.iter().find(|tool| std::ptr::eq(tool.strategy, strategy)) else {
+        let message =
+            format!("strategy `{}` cannot upgrade one node pool differently from the others", strategy.entry.name);
+        let help =
+            format!("remove `{}`, or use one of these strategies: {}", table.path(), quoted_names(POOL_TOOLS.iter()));
+        lower.problems.report(Problem::error(code::VALUE, message, table.place()).help(help));
+        return None;
+    };
+    if !name.is_given() {
+        return Some(cluster);
+    }
+    let given = name.string()?;
+    let accepted = || POOL_TOOLS.iter().filter(|tool| cluster.accepts(tool));
+    if let Some(tool) = accepted().find(|tool| tool.name() == given) {
+        return Some(tool);
+    }
+    let choices = format!("with `{}`, a node pool can use {}", cluster.name(), quoted_names(accepted()));
+    let problem = if lower.own.find_strategy(given).is_ok() {
+        let message = format!(
+            "a node pool upgraded by `{given}` cannot be simulated in a cluster upgraded by `{}`",
+            cluster.name()
+        );
+        Problem::error(code::VALUE, message, name.place()).help(choices)
+    } else {
+        let meant = nearest(given, accepted().map(PoolTool::name));
+        let help = meant.map_or(choices, |meant| format!("did you mean `{meant}`?"));
+        Problem::error(code::UNKNOWN_CHOICE, format!("unknown strategy `{given}`"), name.place()).help(help)
+    };
+    lower.problems.report(problem);
+    None
+}
+
+fn quoted_names<'t>(tools: impl Iterator<Item = &'t PoolTool>) -> String {
+    tools.map(|tool| format!("`{}`", tool.name())).collect::<Vec<_>>().join(", ")
+}
+
+impl PoolStrategies {
+    /// Collects the pools' own strategies. `None` if no pool has a `strategy` table.
+    pub(crate) fn of(pools: &[ParsedPool], strategy: &Chosen) -> Option<PoolStrategies> {
+        let cluster = PoolTool::find(strategy.name())?;
+        let own = |(index, pool): (usize, &ParsedPool)| {
+            let own = pool.strategy.as_ref()?;
+            Some(PoolStrategy { pool: PoolId::from_index(index), tool: own.tool, values: own.values(strategy) })
+        };
+        let pools: Vec<PoolStrategy> = pools.iter().enumerate().filter_map(own).collect();
+        (!pools.is_empty()).then_some(PoolStrategies { cluster, pools })
+    }
+
+    /// The actor that upgrades all pools. `None` if `strategy` has replaced the one that the pools were read for.
+    pub(crate) fn actor(&self, strategy: &Chosen) -> Option<Box<dyn Actor>> {
+        std::ptr::eq(self.cluster.strategy, strategy.entry)
+            .then(|| self.cluster.build_actor(&strategy.values, &self.pools))
+    }
+}
+
+/// Adapts the pools to `--strategy`, which replaces the strategy named `old` with `new`. A pool keeps a tool of its own
+/// if that tool can be combined with `new`, and otherwise keeps the settings that `new` has too. The rest is dropped
+/// with a warning.
+pub(crate) fn replace(root: &mut Table, old: Option<&str>, new: &str, problems: &Diagnostics) {
+    let Some(ValueKind::Array(pools)) = root.get_mut("node_pool").map(|value| &mut value.kind) else { return };
+    for pool in pools.iter_mut().filter(|_| old != Some(new)) {
+        let ValueKind::Table(pool) = &mut pool.kind else { continue };
+        pool.entries.retain_mut(|(key, value)| match &mut value.kind {
+            ValueKind::Table(table) if key.name == "strategy" => adapt_pool_table(table, old, new, problems),
+            _ => true,
+        });
+    }
+}
+
+/// Drops the keys of a pool's `strategy` table that do not work with strategy `new`. Returns whether any remain.
+fn adapt_pool_table(table: &mut Table, old: Option<&str>, new: &str, problems: &Diagnostics) -> bool {
+    let own = table.entries.iter().find_map(|(key, value)| match &value.kind {
+        ValueKind::String(name) if key.name == "name" && Some(name.as_str()) != old => Some(name.clone()),
+        _ => None,
+    });
+    if own.as_deref().is_some_and(|own| can_combine(new, own)) {
+        return true;
+    }
+    let keys = PoolTool::find(new).map_or(&[][..], |tool| tool.keys);
+    table.entries.retain(|(key, _): &(Key, Value)| {
+        let name = key.name.as_str();
+        let message = match &own {
+            Some(own) if name == "name" => {
+                format!("this node pool is upgraded by `{new}`, because `{own}` cannot be simulated together with it")
+            }
+            None if name == "name" => return false,
+            // The reader reports a key that no tool has.
+            _ if keys.contains(&name) || !POOL_TOOLS.iter().any(|tool| tool.keys.contains(&name)) => return true,
+            _ => format!("`node_pool.strategy.{name}` is ignored: strategy `{new}` has no such node pool setting"),
+        };
+        problems.report(Problem::warning(code::UNKNOWN_KEY, message, key.place));
+        false
+    });
+    !table.entries.is_empty()
+}
+
+/// The JSON Schema of `[node_pool.strategy]`. It allows every tool's keys, because `[strategy]` may name the tool.
+pub(crate) fn schema() -> Json {
+    let mut all = Map::new();
+    for tool in POOL_TOOLS {
+        for (key, mut schema) in
+            properties(tool.strategy.entry).into_iter().filter(|(key, _)| tool.keys.contains(&key.as_str()))
+        {
+            let tools = quoted_names(POOL_TOOLS.iter().filter(|tool| tool.keys.contains(&key.as_str())));
+            if let Some(fields) = schema.as_object_mut() {
+                fields.remove("default");
+                let setting = tool.strategy.entry.settings.iter().find(|setting| setting.key == key);
+                let about = setting.map_or("", |setting| setting.about);
+                let name = tool.name();
+                let about = format!("Per-pool setting, available with {tools}. With strategy `{name}`: {about}");
+                fields.insert("description".to_owned(), json!(about));
+            }
+            all.entry(key).or_insert(schema);
+        }
+    }
+    let tools: Vec<&str> = POOL_TOOLS.iter().map(PoolTool::name).collect();
+    let about = "The tool that upgrades this node pool. Defaults to strategy.name.";
+    all.insert("name".to_owned(), json!({ "type": "string", "enum": tools, "description": about }));
+    let mut schema = closed_object(Json::Object(all), &[]);
+    schema["description"] = json!("The node pool's own upgrade tool or rolling settings, which override [strategy].");
+    schema
+}

@@ -1,0 +1,192 @@
+//! `[[probe]]`: synthetic probes, which measure the availability of etcd and the API server.
+
+use crate::base::IdVec;
+use crate::config::{Item, Problem, Reader, Setting, code};
+use crate::fault::{Aim, Target};
+use crate::scenario::context::{ReadContext, quoted};
+use crate::scenario::settings::record::{dist, estimate, period, span, table};
+use crate::scenario::settings::section::{Fields, OptionalSetting, Section};
+use crate::world::ids::ProbeId;
+use crate::world::spec::{PlaneProbeSpec, ProbeKind, ProbeTarget, Spec};
+
+/// The settings of `[[probe]]`, except `name`, `kind` and `target`.
+pub(crate) static PROBE_CLIENT: Section = Section {
+    entry: &table(
+        "probe",
+        "A synthetic probe: a client that sends requests to etcd or the API server and records the results. It adds \
+         simulation events and control-plane load.",
+        &PROBE_CLIENT_SETTINGS,
+        &[ARBITRARY_DEFAULT],
+    ),
+    optionals: &[&IN_FLIGHT_MAX, &UNTIL],
+};
+const ARBITRARY_DEFAULT: &str =
+    "rollproof's choice: this default is arbitrary, because no real tool defines one for a synthetic probe";
+static PROBE_CLIENT_SETTINGS: [Setting; 5] = [
+    period("interval", "\"50ms\"", "How long the synthetic probe sleeps between requests.", ARBITRARY_DEFAULT),
+    dist(
+        "overhead",
+        "\"0s\"",
+        "Extra time that the synthetic probe needs to start each request, in addition to `interval`, as in a shell \
+         loop.",
+        ARBITRARY_DEFAULT,
+    ),
+    dist(
+        "reaction",
+        "\"0s\"",
+        "Delay between a response's arrival and the moment the synthetic probe records it.",
+        ARBITRARY_DEFAULT,
+    ),
+    period(
+        "timeout",
+        "\"10s\"",
+        "Time after which an unanswered synthetic probe request counts as failed.",
+        estimate!("a synthetic probe's timeout is longer than etcd's own 7 s request timeout"),
+    ),
+    span("from", "\"0s\"", "Time at which the synthetic probe starts, from the start of the run.", ARBITRARY_DEFAULT),
+];
+static IN_FLIGHT_MAX: OptionalSetting = OptionalSetting {
+    entry: table("in-flight-max", OptionalSetting::ABOUT, &IN_FLIGHT_MAX_SETTING, &[ARBITRARY_DEFAULT]),
+    word: "none",
+    absent: true,
+};
+static IN_FLIGHT_MAX_SETTING: [Setting; 1] = [crate::scenario::settings::record::count(
+    ("in_flight_max", "requests"),
+    (1, 1_000_000),
+    "100",
+    "Maximum number of in-flight requests. At this limit, the synthetic probe waits for one to finish.",
+    ARBITRARY_DEFAULT,
+)];
+static UNTIL: OptionalSetting = OptionalSetting {
+    entry: table("until", OptionalSetting::ABOUT, &UNTIL_SETTING, &[ARBITRARY_DEFAULT]),
+    word: "end",
+    absent: true,
+};
+static UNTIL_SETTING: [Setting; 1] = [span(
+    "until",
+    "\"1h\"",
+    "Time at which the synthetic probe stops, from the start of the run. `end` means the end of the run.",
+    ARBITRARY_DEFAULT,
+)];
+
+/// The values of a synthetic probe's `kind`.
+pub(crate) const KINDS: [(&str, ProbeKind); 2] = [("etcd-put", ProbeKind::EtcdPut), ("api-write", ProbeKind::ApiWrite)];
+/// The value of `target` that probes every control-plane node.
+pub(crate) const EACH_MEMBER: &str = "each-member";
+/// The value of `target` that probes the API load balancer.
+pub(crate) const LOAD_BALANCER: &str = "load-balancer";
+
+/// Reads all `[[probe]]` tables.
+pub(crate) fn read(lower: &mut ReadContext<'_>, item: &Item<'_>, spec: &Spec) -> IdVec<ProbeId, PlaneProbeSpec> {
+    let mut probes: Vec<PlaneProbeSpec> = Vec::new();
+    for reader in item.tables() {
+        probes.extend(read_probe(lower, reader, spec, &probes));
+    }
+    probes.into_iter().collect()
+}
+
+fn read_probe(
+    lower: &mut ReadContext<'_>,
+    mut reader: Reader<'_>,
+    spec: &Spec,
+    before: &[PlaneProbeSpec],
+) -> Option<PlaneProbeSpec> {
+    let (name_item, kind_item) = (reader.required("name"), reader.required("kind"));
+    let target_item = reader.required("target");
+    let fields = Fields::read(&PROBE_CLIENT, &mut reader);
+    reader.finish();
+    let name = name_item.name()?.to_owned();
+    if before.iter().any(|probe| probe.name == name) {
+        let message = format!("duplicate synthetic probe name `{name}`");
+        lower.problems.report(Problem::error(code::DUPLICATE, message, name_item.place()));
+    }
+    let kind = kind_item.choice(&KINDS)?;
+    let target = read_target(lower, &target_item, kind, spec)?;
+    lower.page.header("[[probe]]");
+    lower.page.line(&format!("name = {}", quoted(&name)));
+    let known = KINDS.iter().find(|(_, other)| *other == kind).map_or("", |(name, _)| *name);
+    lower.page.line(&format!("kind = {}", quoted(known)));
+    lower.page.line(&format!("target = {}", quoted(target_item.string().unwrap_or_default())));
+    lower.page.lines(&fields.lines());
+    Some(PlaneProbeSpec {
+        name,
+        kind,
+        target,
+        interval: fields.values.span("interval"),
+        overhead: fields.values.dist("overhead"),
+        reaction: fields.values.dist("reaction"),
+        timeout: fields.values.span("timeout"),
+        in_flight_max: fields.optional("in_flight_max").map(|values| values.count("in_flight_max") as u32),
+        from: fields.values.span("from"),
+        until: fields.optional("until").map(|values| values.span("until")),
+    })
+}
+
+fn read_target(lower: &ReadContext<'_>, item: &Item<'_>, kind: ProbeKind, spec: &Spec) -> Option<ProbeTarget> {
+    match (item.string()?, kind) {
+        (EACH_MEMBER, _) => Some(ProbeTarget::EachMember),
+        (LOAD_BALANCER, ProbeKind::ApiWrite) => Some(ProbeTarget::LoadBalancer),
+        (LOAD_BALANCER, ProbeKind::EtcdPut) => {
+            let message = "an `etcd-put` probe cannot target `load-balancer`: etcd members have no load balancer";
+            let help = format!("set `target` to `{EACH_MEMBER}`, or to a control-plane node such as `master-1`");
+            lower.problems.report(Problem::error(code::VALUE, message, item.place()).help(help));
+            None
+        }
+        (label, _) => match Target::resolve(label, Aim::Master, spec) {
+            Ok(Target::Master(master)) => Some(ProbeTarget::Master(master)),
+            Ok(_) | Err(_) => {
+                let message = format!("`{label}` is not a valid target for a synthetic probe");
+                let help = format!(
+                    "set `target` to `{EACH_MEMBER}`, `{LOAD_BALANCER}`, or a control-plane node such as `master-1`"
+                );
+                lower.problems.report(Problem::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
+                None
+            }
+        },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::base::Span;
+    use crate::scenario::{Scenario, parse, resolved};
+    use crate::world::ids::{MasterId, ProbeId};
+    use crate::world::spec::{ProbeKind, ProbeTarget};
+
+    fn parse_with_probes(probe: &str) -> Result<Scenario, String> {
+        let text = format!(
+            "schema = 1\ncluster.version = {{ from = \"1.20.2\", to = \"1.20.15\" }}\nstrategy.name = \"kops-1.15\"\n{probe}"
+        );
+        parse("probes", &text, &[], None).map_err(|refused| refused.to_string())
+    }
+
+    #[test]
+    fn synthetic_probe_round_trips_through_the_resolved_scenario() {
+        let text = "[[probe]]\nname = \"puts\"\nkind = \"etcd-put\"\ntarget = \"each-member\"\ninterval = \"20ms\"\n\
+                    [[probe]]\nname = \"writes\"\nkind = \"api-write\"\ntarget = \"master-2\"\nin_flight_max = 7\n\
+                    until = \"9s\"\n";
+        let scenario = parse_with_probes(text).expect("it is sound");
+        let probes = &scenario.spec.probes;
+        assert_eq!(probes.len(), 2);
+        let (puts, writes) = (&probes[ProbeId(0)], &probes[ProbeId(1)]);
+        assert_eq!((puts.kind, puts.target, puts.in_flight_max), (ProbeKind::EtcdPut, ProbeTarget::EachMember, None));
+        assert_eq!((puts.interval, puts.until), (Span::millis(20), None));
+        assert_eq!((writes.target, writes.in_flight_max), (ProbeTarget::Master(MasterId(1)), Some(7)));
+        assert_eq!(writes.until, Some(Span::secs(9)));
+        let again = parse("probes", resolved(&scenario), &[], None).expect("the resolved form is sound");
+        assert_eq!(again.spec, scenario.spec);
+    }
+
+    #[test]
+    fn invalid_synthetic_probe_targets_are_rejected() {
+        for (kind, target, says) in [
+            ("etcd-put", "load-balancer", "no load balancer"),
+            ("api-write", "master-9", "not a valid target for a synthetic probe"),
+            ("api-write", "workers-1", "not a valid target for a synthetic probe"),
+        ] {
+            let text = format!("[[probe]]\nname = \"p\"\nkind = \"{kind}\"\ntarget = \"{target}\"\n");
+            let refused = parse_with_probes(&text).expect_err("it is wrong");
+            assert!(refused.contains(says), "{refused}");
+        }
+    }
+}

@@ -1,0 +1,191 @@
+//! `[strategy]`: the upgrade strategy and its settings. Also applies `--strategy`, which replaces it.
+
+use super::hops::{self, Hops};
+use crate::base::Span;
+use crate::config::printed::printed_value;
+use crate::config::{
+    Diagnostics, Entry, Item, Override, Place, Problem, Reader, Severity, Sources, Table, ValueKind, Values, code,
+    resolved,
+};
+use crate::scenario::context::{ReadContext, quoted};
+use crate::scenario::own::Own;
+use crate::scenario::platform::pool::ParsedPool;
+use crate::strategy::catalog::{CATALOG, StrategyEntry};
+use crate::strategy::checks::setting_checks::check_settings;
+use crate::strategy::machinery::{Plan, Run, toml};
+use crate::strategy::start::START;
+use crate::strategy::{Actor, Hops as Walk, own_plan};
+use crate::world::messages::reported::Goal;
+
+/// A scenario's upgrade strategy and its settings.
+#[derive(Clone, Debug)]
+pub struct Chosen {
+    /// The catalogue entry that builds the strategy's actor.
+    pub entry: &'static StrategyEntry,
+    /// The strategy's settings.
+    pub values: Values,
+    /// The custom upgrade plan, if the strategy is `plan`.
+    pub plan: Option<Plan>,
+    /// The intermediate versions requested for an upgrade across several minor versions.
+    pub hops: Hops,
+    /// The target versions of each upgrade step. Empty if there is only one step.
+    pub goals: Vec<Goal>,
+}
+
+impl Chosen {
+    /// A strategy with default settings and no intermediate versions.
+    pub fn plain(entry: &'static StrategyEntry) -> Chosen {
+        let (hops, goals) = (Hops::default(), Vec::new());
+        Chosen { entry, values: entry.entry.defaults(), plan: None, hops, goals }
+    }
+
+    /// The strategy's name, such as `kubeadm`.
+    pub fn name(&self) -> &'static str {
+        self.entry.entry.name
+    }
+
+    /// When the upgrade begins, from the start of the run: the `start` setting, or zero if the strategy has none.
+    pub fn start(&self) -> Span {
+        let has = self.entry.entry.settings.iter().any(|setting| setting.key == START.key);
+        if has { self.values.span(START.key) } else { Span::ZERO }
+    }
+
+    /// The strategy's actor in its initial state. It does not apply `[node_pool.strategy]` tables or
+    /// `cluster.control_plane.managed`.
+    pub fn actor(&self) -> Box<dyn Actor> {
+        self.repeat_per_step(self.single_step_actor())
+    }
+
+    /// The actor for one upgrade step.
+    pub(crate) fn single_step_actor(&self) -> Box<dyn Actor> {
+        match &self.plan {
+            Some(plan) => Box::new(Run::new(plan.clone())),
+            None => (self.entry.build)(&self.values),
+        }
+    }
+
+    /// Wraps an actor so that it runs once for each step of an upgrade across several minor versions.
+    pub(crate) fn repeat_per_step(&self, actor: Box<dyn Actor>) -> Box<dyn Actor> {
+        if self.goals.is_empty() { actor } else { Box::new(Walk::new(actor, self.goals.clone())) }
+    }
+}
+
+/// Reads `[strategy]`. After an error, returns the first built-in strategy as a placeholder.
+pub(crate) fn read(lower: &mut ReadContext<'_>, item: &Item<'_>, pools: &[ParsedPool]) -> Chosen {
+    let first = || Chosen::plain(CATALOG[0]);
+    let Some(mut reader) = item.table() else { return first() };
+    let name_item = reader.required("name");
+    let name = name_item.string();
+    let Some(entry) = name.and_then(|name| lookup_strategy(lower, name_item.place(), name)) else {
+        // The other keys cannot be validated without a known strategy.
+        reader.abandon();
+        return first();
+    };
+    let values = crate::config::read(entry.entry, &mut reader);
+    let stages = std::ptr::eq(entry, &own_plan::PLAN).then(|| reader.required(STAGES_KEY));
+    lower.page.header("[strategy]");
+    lower.page.line(&format!("name = {}", quoted(entry.entry.name)));
+    let hops = hops::read(lower, &mut reader);
+    reader.finish();
+    lower.page.lines(&resolved(&values));
+    let plan = stages.map(|stages| {
+        if let Some(given) = stages.value() {
+            lower.page.line(&format!("{STAGES_KEY} = {}", printed_value(given)));
+        }
+        let pools: Vec<&str> = pools.iter().map(|pool| pool.spec.name.as_str()).collect();
+        toml::plan(&values, &stages, &pools)
+    });
+    Chosen { entry, values, plan, hops, goals: Vec::new() }
+}
+
+/// The key that holds the stages of a custom upgrade plan.
+const STAGES_KEY: &str = "stage";
+
+pub(crate) fn lookup_strategy(lower: &ReadContext<'_>, place: Place, name: &str) -> Option<&'static StrategyEntry> {
+    match lower.own.find_strategy(name) {
+        Ok(entry) => Some(entry),
+        Err(unknown) => {
+            let help = match unknown.nearest {
+                Some(meant) => format!("did you mean `{meant}`?"),
+                None => {
+                    let all = lower.own.all_strategies();
+                    let names: Vec<String> = all.map(|entry| format!("`{}`", entry.entry.name)).collect();
+                    format!("available strategies: {}", names.join(", "))
+                }
+            };
+            lower.problems.report(Problem::error(code::UNKNOWN_CHOICE, unknown.to_string(), place).help(help));
+            None
+        }
+    }
+}
+
+/// Replaces the scenario's strategy with `name`. Keeps the settings that the new strategy also has, and drops the other
+/// settings with a warning.
+pub(crate) fn replace(root: &mut Table, name: &str, own: &Own, (sources, problems): (&mut Sources, &Diagnostics)) {
+    let argument = format!("strategy.name={}", quoted(name));
+    let Some(change) = Override::parse(&argument, "--strategy", sources, problems) else { return };
+    let old = crate::scenario::platform::cloud::strategy_name(root).map(str::to_owned);
+    super::pool_strategy::replace(root, old.as_deref(), name, problems);
+    if let (Ok(entry), Some(ValueKind::Table(table))) =
+        (own.find_strategy(name), root.get_mut("strategy").map(|value| &mut value.kind))
+    {
+        let all: Vec<&Entry> = own.all_strategies().map(|strategy| strategy.entry).collect();
+        table.entries.retain(|(key, _)| {
+            let ignored = is_other_strategy_key(&key.name, entry.entry, &all);
+            if ignored {
+                let message = format!("`strategy.{}` is ignored: strategy `{name}` has no such setting", key.name);
+                problems.report(Problem::warning(code::UNKNOWN_KEY, message, key.place));
+            }
+            !ignored
+        });
+        if old.as_deref() != Some(name) {
+            drop_rejected(table, entry.entry, problems);
+        }
+    }
+    change.apply(root, &[], problems);
+}
+
+/// Drops, with a warning, the values that were written for the table's strategy and that `new` would reject. A value
+/// from a different source than the strategy's name, such as `--set`, is meant for `new` and stays.
+fn drop_rejected(table: &mut Table, new: &'static Entry, problems: &Diagnostics) {
+    let source = |place: Place| if let Place::At(source, _) = place { Some(source) } else { None };
+    let own_source = table.get("name").and_then(|name| source(name.place));
+    let unreported = Diagnostics::new();
+    let mut reader = Reader::new(table, &unreported);
+    let values = crate::config::read(new, &mut reader);
+    reader.abandon();
+    for objection in check_settings(&values, 0).into_iter().filter(|objection| objection.severity == Severity::Error) {
+        if let Some(place) = values.given(objection.key).filter(|place| source(*place) == own_source) {
+            let message = format!("`strategy.{}` is ignored: {}", objection.key, objection.message);
+            problems.report(Problem::warning(code::VALUE, message, place));
+            table.entries.retain(|(key, _)| key.name != objection.key);
+        }
+    }
+}
+
+/// Whether `key` is a setting of other strategies only. A key that no strategy has is left for the parser to report.
+fn is_other_strategy_key(key: &str, own: &Entry, all: &[&Entry]) -> bool {
+    let has = |entry: &Entry| entry.settings.iter().any(|setting| setting.key == key);
+    let foreign = all.iter().any(|entry| has(entry)) || key == STAGES_KEY;
+    key != "name" && !has(own) && foreign && !(key == STAGES_KEY && own.name == own_plan::PLAN.entry.name)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::{Kind, Setting};
+
+    static SURGE: [Setting; 1] =
+        [Setting { key: "surge", about: "", kind: Kind::Bool, default: "true", unit: "", source: "" }];
+    static WITH_SURGE: Entry = Entry { name: "with", about: "", details: "", settings: &SURGE, sources: &[] };
+    static WITHOUT_SURGE: Entry = Entry { name: "without", about: "", details: "", settings: &[], sources: &[] };
+
+    #[test]
+    fn only_settings_of_other_strategies_are_ignored() {
+        let all = [&WITH_SURGE, &WITHOUT_SURGE];
+        assert!(is_other_strategy_key("surge", &WITHOUT_SURGE, &all));
+        assert!(!is_other_strategy_key("surge", &WITH_SURGE, &all));
+        assert!(!is_other_strategy_key("surgee", &WITHOUT_SURGE, &all), "a slip is the reader's to report");
+        assert!(!is_other_strategy_key("name", &WITHOUT_SURGE, &all));
+    }
+}

@@ -1,0 +1,500 @@
+//! `[app.NAME]`: Deployments, StatefulSets and DaemonSets, and their Services.
+
+use super::apis;
+use super::app_records::{APP, FLAW, HPA, NONE_SOURCE, PROBE, ROUTERS, SIDECAR, VOLUME};
+use super::pdb::{self, ParsedPdb};
+use super::rollout_records::{DAEMON_ROLLOUT, ROLLOUT, STATEFUL_ROLLOUT};
+use super::service_balancer_records::SERVICE_BALANCERS;
+use crate::base::{Id, Rate};
+use crate::config::printed::printed_key;
+use crate::config::quantity::is_label;
+use crate::config::{Item, Key, Place, Problem, Reader, ValueKind, code};
+use crate::scenario::context::ReadContext;
+use crate::scenario::platform::layout::PodKeys;
+use crate::scenario::platform::pool::ParsedPool;
+use crate::scenario::settings::section::{Fields, resolve_name};
+use crate::world::ids::{AppId, PoolId};
+use crate::world::spec::{
+    AppSpec, ControlPlaneSpec, ExternalPolicy, FlawSpec, HpaSpec, Keeper, NewImage, OnDown, OnSigterm, PreStopKind,
+    ProbeSpec, RolloutKind, RolloutSpec, RouterSpec, ServiceBalancerSpec, ServiceKind, Spread, VolumeSpec,
+    WorkloadKind,
+};
+
+/// The value that disables an optional feature of a workload, such as a probe or PodDisruptionBudget.
+const NONE: &str = "none";
+
+/// Value of the system-cluster-critical PriorityClass. Source: kubernetes `pkg/apis/scheduling/types.go`.
+const CLUSTER_CRITICAL: u32 = 2_000_000_000;
+
+/// A parsed `[app.NAME]` table. Its `traffic` is parsed later, once all workloads are known.
+pub(crate) struct ParsedApp<'a> {
+    pub(crate) spec: AppSpec,
+    /// The TOML table header without brackets, such as `app.web`.
+    pub(crate) header: String,
+    pub(crate) traffic: Item<'a>,
+    pub(crate) pdb: Option<ParsedPdb>,
+    pub(crate) fields: Fields,
+    pub(crate) pods: PodKeys,
+    pub(crate) role: Option<crate::scenario::WorkloadRole>,
+    pub(crate) object: crate::scenario::ObjectName,
+    pub(crate) limit: Option<super::workload_limit::WorkloadLimit>,
+    /// The location of the workload's name in the scenario file.
+    pub(crate) place: Place,
+    /// The name of the workload that serves this workload's HPA metrics, and the location of that name.
+    metrics: Option<(String, Place)>,
+}
+
+impl ParsedApp<'_> {
+    /// The location of `key`, or of the workload itself if the key is not set.
+    pub(crate) fn place_of(&self, key: &str) -> Place {
+        self.fields.given(key).unwrap_or(self.place)
+    }
+}
+
+/// Reads all `[app.NAME]` tables.
+pub(crate) fn read<'a>(
+    lower: &mut ReadContext<'_>,
+    item: &Item<'a>,
+    pools: &[ParsedPool],
+    plane: &ControlPlaneSpec,
+) -> Vec<ParsedApp<'a>> {
+    let masters = (plane.replicas, plane.schedulable);
+    let mut apps = Vec::new();
+    for (key, value) in item.entries() {
+        if !is_label(&key.name) {
+            let help = "use at most 63 lower-case letters, digits and `-`, starting and ending with a letter or digit";
+            let message = format!("invalid workload name \"{}\"", key.name);
+            lower.problems.report(Problem::error(code::VALUE, message, key.place).help(help));
+        }
+        if let Some(reader) = value.table() {
+            apps.push(read_app(lower, key, reader, (pools, masters)));
+        }
+    }
+    resolve_hpa_metrics(lower, &mut apps);
+    apps
+}
+
+/// Resolves each HPA's `metrics` key to a workload, and reports unknown names.
+fn resolve_hpa_metrics(lower: &ReadContext<'_>, apps: &mut [ParsedApp<'_>]) {
+    let names: Vec<String> = apps.iter().map(|app| app.spec.name.clone()).collect();
+    for app in apps {
+        let Some((name, place)) = &app.metrics else { continue };
+        let found = names.iter().position(|known| known == name).map(AppId::from_index);
+        if found.is_none() {
+            let message = format!("`{}.hpa.metrics`: there is no workload `{name}`", app.header);
+            lower.problems.report(Problem::error(code::UNKNOWN_CHOICE, message, *place));
+        }
+        app.spec.hpa = app.spec.hpa.map(|hpa| HpaSpec { metrics: found, ..hpa });
+    }
+}
+
+/// Reads `hpa`. Also returns the unresolved name of the workload that serves its metrics.
+fn read_hpa(
+    lower: &mut ReadContext<'_>,
+    header: &str,
+    item: &Item<'_>,
+    cpu: u64,
+) -> (Option<HpaSpec>, Option<(String, Place)>) {
+    if !item.is_given() || is_none(item) {
+        let comment = if item.is_given() { String::new() } else { format!("  # default: {NONE_SOURCE}") };
+        lower.page.line(&format!("hpa = \"{NONE}\"{comment}"));
+        return (None, None);
+    }
+    let Some(reader) = item.table_or(NONE) else { return (None, None) };
+    let fields = Fields::read_all(&HPA, reader);
+    let values = &fields.values;
+    lower.page.line(&format!("# {header}.hpa: omitted keys use the defaults of kubernetes pkg/apis/autoscaling/v2"));
+    let texts: Vec<String> = fields.lines().iter().map(|line| without_comment(line).trim_end().to_owned()).collect();
+    lower.page.line(&format!("hpa = {{ {} }}", texts.join(", ")));
+    let (min, max) = (values.count("min") as u32, values.count("max") as u32);
+    if min > max {
+        let message = format!("`{header}.hpa`: `min` ({min}) must not be greater than `max` ({max})");
+        lower.problems.report(Problem::error(code::VALUE, message, item.place()));
+    }
+    // The requests per second at which a pod reaches the target CPU utilization.
+    let by_cpu = u128::from(cpu) * u128::from(values.ratio("target_cpu").ppm()) * 1_000_000
+        / u128::from(values.span("cpu_time").as_nanos().max(1));
+    let by_cpu = Rate::from_micros(u64::try_from(by_cpu).unwrap_or(u64::MAX));
+    let target = fields.optional("target").map_or(by_cpu, |values| values.rate("target"));
+    if target == Rate::ZERO {
+        let message = format!(
+            "`{header}.hpa`: the scaling target is 0 requests per second per pod; set `target`, or both `target_cpu` \
+             and the workload's `cpu`, above 0"
+        );
+        lower.problems.report(Problem::error(code::VALUE, message, item.place()));
+    }
+    let metrics = fields.optional("metrics").map(|values| values.text("metrics").to_owned());
+    let metrics = metrics.map(|name| (name, fields.given("metrics").unwrap_or(item.place())));
+    (Some(HpaSpec { min, max: max.max(min), target, metrics: None }), metrics)
+}
+
+fn read_app<'a>(
+    lower: &mut ReadContext<'_>,
+    key: &Key,
+    mut reader: Reader<'a>,
+    (pools, masters): (&[ParsedPool], (u32, bool)),
+) -> ParsedApp<'a> {
+    let header = format!("app.{}", printed_key(&key.name));
+    let fields = Fields::read(&APP, &mut reader);
+    lower.page.table(&format!("[{header}]"), &fields.lines());
+    let pods = PodKeys::read(&mut reader);
+    lower.page.lines(&pods.lines);
+    let role = super::role::read(lower, &mut reader);
+    let object = super::objects::read(lower, &mut reader);
+    let limit = super::workload_limit::read(lower, &mut reader);
+    let probes =
+        ["readiness", "liveness", "startup"].map(|probe| read_probe(lower, &header, probe, &reader.optional(probe)));
+    let uses_apis = apis::read(lower, &reader.optional("uses_apis"));
+    let own_pools = read_pools(lower, &fields, &reader.optional("pool"), pools);
+    let (hpa, metrics) = read_hpa(lower, &header, &reader.optional("hpa"), fields.values.count("cpu"));
+    let kind = kind_of(&fields);
+    let volume = read_volume(lower, &header, kind, &reader.optional("volume"));
+    let pdb = read_pdb(lower, &header, &reader.optional("pdb"));
+    let rollout = read_rollout(lower, &header, (kind, pod_owner_of(&fields)), &reader.optional("rollout"));
+    let router = read_router(lower, &header, &reader.optional("router"));
+    let flaw = Fields::read_or_defaults(&FLAW, &reader.optional("flaw"));
+    lower.page.table(&format!("[{header}.flaw]"), &flaw.lines());
+    let balancer = read_load_balancer(lower, &header, &fields, &reader.optional("load_balancer"));
+    let sidecar = reader.optional("sidecar");
+    let traffic = reader.optional("traffic");
+    reader.finish();
+    let mut spec = spec_of(key.name.clone(), &fields);
+    if sidecar.is_given() {
+        apply_sidecar(&mut spec, lower, &header, &sidecar);
+    }
+    (spec.pool, spec.more_pools) = (own_pools.first().copied(), own_pools.into_iter().skip(1).collect());
+    (spec.balancer, spec.rollout) = (balancer, rollout);
+    (spec.flaw, spec.router) = (flaw_of(&flaw), router);
+    spec.volume = volume;
+    if spec.is_daemon() {
+        spec.replicas = daemon_set_node_count(&spec, pools, masters);
+    }
+    spec.hpa = hpa;
+    [spec.readiness, spec.liveness, spec.startup] = probes;
+    spec.uses_apis = uses_apis;
+    let object = object.unwrap_or_else(|| crate::scenario::ObjectName::of(&spec));
+    ParsedApp { spec, header, traffic, pdb, fields, pods, role, object, limit, place: key.place, metrics }
+}
+
+/// Reads `sidecar`. Requests fail once either container stops, so if a regular (non-native) sidecar stops first, its
+/// preStop hook and SIGTERM handling replace the workload's.
+fn apply_sidecar(app: &mut AppSpec, lower: &mut ReadContext<'_>, header: &str, item: &Item<'_>) {
+    let fields = Fields::read_or_defaults(&SIDECAR, item);
+    lower.page.table(&format!("[{header}.sidecar]"), &fields.lines());
+    let values = &fields.values;
+    let pre_stop = values.span("pre_stop");
+    if !values.flag("native") && (pre_stop < app.pre_stop || app.on_sigterm == OnSigterm::Ignore) {
+        (app.pre_stop, app.on_sigterm) = (pre_stop, on_sigterm_of(&fields));
+        app.sidecar_goes_first = true;
+    }
+}
+
+/// Resolves the node pools in a workload's `pool` key, sorted so that their written order does not matter.
+fn read_pools(lower: &ReadContext<'_>, fields: &Fields, item: &Item<'_>, pools: &[ParsedPool]) -> Vec<PoolId> {
+    let Some(values) = fields.optional("pool").filter(|values| values.given("pool").is_some()) else {
+        return Vec::new();
+    };
+    let items = if item.is_string() { vec![item.clone()] } else { item.items() };
+    let known = pools.iter().map(|pool| pool.spec.name.as_str());
+    let find =
+        |(name, item): (&String, &Item<'_>)| resolve_name(lower.problems, item, name, "node pool", known.clone());
+    let mut found: Vec<PoolId> =
+        values.names("pool").iter().zip(&items).filter_map(find).map(PoolId::from_index).collect();
+    found.sort();
+    found
+}
+
+fn read_probe(lower: &mut ReadContext<'_>, header: &str, name: &str, item: &Item<'_>) -> Option<ProbeSpec> {
+    if !item.is_given() || is_none(item) {
+        let comment = if item.is_given() { String::new() } else { format!("  # default: {NONE_SOURCE}") };
+        lower.page.line(&format!("{name} = \"{NONE}\"{comment}"));
+        return None;
+    }
+    let fields =
+        item.table_or(NONE).map_or_else(|| Fields::defaults(&PROBE), |reader| Fields::read_all(&PROBE, reader));
+    let values = &fields.values;
+    lower
+        .page
+        .line(&format!("# {header}.{name}: omitted keys use the defaults of kubernetes pkg/apis/core/v1/defaults.go"));
+    let texts: Vec<String> = fields.lines().iter().map(|line| without_comment(line)).collect();
+    lower.page.line(&format!("{name} = {{ {} }}", texts.join(", ")));
+    Some(ProbeSpec {
+        initial_delay: values.span("initial_delay"),
+        period: values.span("period"),
+        timeout: values.span("timeout"),
+        successes: values.count("success_threshold") as u32,
+        failures: values.count("failure_threshold") as u32,
+    })
+}
+
+/// Strips the trailing `# default:` comment from a line of TOML.
+fn without_comment(line: &str) -> String {
+    line.split("  # default: ").next().unwrap_or(line).to_owned()
+}
+
+fn is_none(item: &Item<'_>) -> bool {
+    item.is_string() && item.string() == Some(NONE)
+}
+
+fn read_pdb(lower: &mut ReadContext<'_>, header: &str, item: &Item<'_>) -> Option<ParsedPdb> {
+    if !item.is_given() || is_none(item) {
+        let comment = if item.is_given() { String::new() } else { format!("  # default: {NONE_SOURCE}") };
+        lower.page.line(&format!("pdb = \"{NONE}\"{comment}"));
+        return None;
+    }
+    let mut reader = item.table_or(NONE)?;
+    let demand = pdb::read_pdb(&mut reader);
+    reader.finish();
+    let demand = demand?;
+    lower.page.table(&format!("[{header}.pdb]"), &demand.lines);
+    Some(demand)
+}
+
+fn read_volume(lower: &mut ReadContext<'_>, header: &str, kind: WorkloadKind, item: &Item<'_>) -> Option<VolumeSpec> {
+    if !item.is_given() || is_none(item) {
+        let comment = if item.is_given() { String::new() } else { format!("  # default: {NONE_SOURCE}") };
+        lower.page.line(&format!("volume = \"{NONE}\"{comment}"));
+        return None;
+    }
+    let fields = Fields::read_all(&VOLUME, item.table_or(NONE)?);
+    let texts: Vec<String> = fields.lines().iter().map(|line| without_comment(line)).collect();
+    lower.page.line(&format!("volume = {{ {} }}", texts.join(", ")));
+    if matches!(kind, WorkloadKind::DaemonSet { .. }) {
+        let message = format!(
+            "`{header}.volume`: a DaemonSet cannot have a volume, because its pods on different nodes cannot share a \
+             ReadWriteOnce volume"
+        );
+        lower.problems.report(Problem::error(code::VALUE, message, item.place()));
+    }
+    let on_node = fields.values.choice("binds") == "node";
+    Some(VolumeSpec { on_node, attach: fields.values.dist("attach"), detach: fields.values.dist("detach") })
+}
+
+fn read_load_balancer(
+    lower: &mut ReadContext<'_>,
+    header: &str,
+    fields: &Fields,
+    item: &Item<'_>,
+) -> Option<ServiceBalancerSpec> {
+    if fields.values.choice("service") != "LoadBalancer" {
+        if item.is_given() {
+            let message = format!("`{header}.load_balancer` has no effect: the Service is of type ClusterIP");
+            let help = "set `service = \"LoadBalancer\"`, or remove `load_balancer`";
+            lower.problems.report(Problem::error(code::VALUE, message, item.place()).help(help));
+        }
+        return None;
+    }
+    let chosen = SERVICE_BALANCERS
+        .read_or(item, lower.cloud.map(|cloud| cloud.default_balancer(has_local_traffic_policy(item))));
+    lower.record_default_preset("load balancers for Services", &chosen);
+    lower.page.table(&format!("[{header}.load_balancer]"), &chosen.lines());
+    let values = &chosen.fields.values;
+    Some(ServiceBalancerSpec {
+        policy: match values.choice("external_traffic_policy") {
+            "Local" => ExternalPolicy::Local,
+            _ => ExternalPolicy::Cluster,
+        },
+        interval: values.span("interval"),
+        timeout: values.span("timeout"),
+        unhealthy: values.count("unhealthy_threshold") as u32,
+        healthy: values.count("healthy_threshold") as u32,
+        propagation: values.dist("propagation"),
+        deregistration: values.dist("deregistration"),
+        registration: values.dist("registration"),
+        to_pods: values.flag("to_pods"),
+        next_tries: values.count("next_tries") as u32,
+        connect_timeout: values.span("connect_timeout"),
+        fail_open: values.flag("fail_open"),
+        per_request: values.flag("per_request"),
+        draining: (values.choice("on_deregistered") == "cut").then(|| values.span("draining")),
+        on_down: if values.choice("on_down") == "cut" { OnDown::Cut } else { OnDown::Keep },
+        readiness_gate: values.flag("readiness_gate") && values.flag("to_pods"),
+    })
+}
+
+/// Whether a `load_balancer` table sets externalTrafficPolicy Local, for which some clouds use other health checks.
+fn has_local_traffic_policy(item: &Item<'_>) -> bool {
+    let Some(ValueKind::Table(table)) = item.value().map(|value| &value.kind) else { return false };
+    let policy = table.get("external_traffic_policy").map(|value| &value.kind);
+    matches!(policy, Some(ValueKind::String(policy)) if policy == "Local")
+}
+
+fn kind_of(fields: &Fields) -> WorkloadKind {
+    match fields.values.choice("kind") {
+        "StatefulSet" => WorkloadKind::StatefulSet { parallel: fields.values.choice("pod_management") == "Parallel" },
+        "DaemonSet" => WorkloadKind::DaemonSet { everywhere: fields.values.flag("tolerate_all") },
+        _ => WorkloadKind::Deployment,
+    }
+}
+
+fn pod_owner_of(fields: &Fields) -> Keeper {
+    match fields.values.choice("kind") {
+        "Pod" => Keeper::Nobody,
+        "Job" => Keeper::Job,
+        _ => Keeper::Controller,
+    }
+}
+
+/// The number of nodes that a DaemonSet initially runs on.
+fn daemon_set_node_count(spec: &AppSpec, pools: &[ParsedPool], (masters, schedulable): (u32, bool)) -> u32 {
+    let pools = pools.iter().enumerate();
+    let suited = pools.filter(|(index, pool)| spec.suits(Some(PoolId::from_index(*index)), pool.spec.runs_apps));
+    let workers: u32 = suited.map(|(_, pool)| pool.spec.count).fold(0, u32::saturating_add);
+    let masters = if spec.suits(None, schedulable) { masters } else { 0 };
+    workers.saturating_add(masters)
+}
+
+/// Reads a workload's update strategy from `rollout`. Bare pods and Jobs cannot have one.
+fn read_rollout(
+    lower: &mut ReadContext<'_>,
+    header: &str,
+    (kind, keeper): (WorkloadKind, Keeper),
+    item: &Item<'_>,
+) -> RolloutSpec {
+    if keeper != Keeper::Controller {
+        if item.is_given() {
+            let message = format!("`{header}.rollout` is not allowed: bare pods and Jobs have no update strategy");
+            lower.problems.report(Problem::error(code::VALUE, message, item.place()));
+        }
+        return RolloutSpec::DEFAULT;
+    }
+    let section = match kind {
+        WorkloadKind::Deployment => &ROLLOUT,
+        WorkloadKind::StatefulSet { .. } => &STATEFUL_ROLLOUT,
+        WorkloadKind::DaemonSet { .. } => &DAEMON_ROLLOUT,
+    };
+    let fields = Fields::read_or_defaults(section, item);
+    lower.page.table(&format!("[{header}.rollout]"), &fields.lines());
+    let values = &fields.values;
+    let common = RolloutSpec {
+        kind: match values.choice("type") {
+            "Recreate" => RolloutKind::Recreate,
+            "OnDelete" => RolloutKind::OnDelete,
+            _ => RolloutKind::RollingUpdate,
+        },
+        min_ready: values.span("min_ready"),
+        image: match values.choice("image") {
+            "never-ready" => NewImage::NeverReady,
+            _ => NewImage::Good,
+        },
+        ..RolloutSpec::DEFAULT
+    };
+    match kind {
+        WorkloadKind::Deployment => RolloutSpec {
+            max_surge: values.int_or_percent("max_surge"),
+            max_unavailable: values.int_or_percent("max_unavailable"),
+            progress_deadline: values.span("progress_deadline"),
+            ..common
+        },
+        WorkloadKind::DaemonSet { .. } => RolloutSpec {
+            max_surge: values.int_or_percent("max_surge"),
+            max_unavailable: values.int_or_percent("max_unavailable"),
+            ..common
+        },
+        WorkloadKind::StatefulSet { .. } => RolloutSpec { partition: values.count("partition") as u32, ..common },
+    }
+}
+
+fn read_router(lower: &mut ReadContext<'_>, header: &str, item: &Item<'_>) -> Option<RouterSpec> {
+    if !item.is_given() || is_none(item) {
+        return None;
+    }
+    let chosen = ROUTERS.read(item);
+    lower.page.table(&format!("[{header}.router]"), &chosen.lines());
+    let values = &chosen.fields.values;
+    Some(RouterSpec {
+        sync_gap: values.span("sync_gap"),
+        apply: values.dist("apply"),
+        next_tries: values.count("next_tries") as u32,
+        connect_timeout: values.span("connect_timeout"),
+        keeps: values.flag("keeps"),
+    })
+}
+
+fn flaw_of(fields: &Fields) -> FlawSpec {
+    FlawSpec {
+        never_ready: fields.values.flag("never_ready"),
+        errors: fields.values.ratio("errors"),
+        slower: fields.values.count("slower") as u32,
+    }
+}
+
+fn spread_of(fields: &Fields) -> Spread {
+    let skew = fields.values.count("max_skew") as u32;
+    match fields.values.choice("spread") {
+        "none" => Spread::None,
+        "together" => Spread::Together,
+        "hosts" => Spread::Hosts(skew),
+        "zones" => Spread::Zones(skew),
+        "one-per-host" => Spread::OnePerHost,
+        _ => Spread::Default,
+    }
+}
+
+fn on_sigterm_of(fields: &Fields) -> OnSigterm {
+    match fields.values.choice("on_sigterm") {
+        "close-idle" => OnSigterm::CloseIdle,
+        "drain" => OnSigterm::Drain,
+        "ignore" => OnSigterm::Ignore,
+        _ => OnSigterm::Exit,
+    }
+}
+
+/// Builds a workload's spec from its top-level settings. The caller fills in references, probes and nested tables.
+fn spec_of(name: String, fields: &Fields) -> AppSpec {
+    let values = &fields.values;
+    AppSpec {
+        name,
+        kind: kind_of(fields),
+        keeper: pod_owner_of(fields),
+        replicas: values.count("replicas") as u32,
+        critical: values.flag("critical"),
+        priority: match values.flag("critical") {
+            true => (values.count("priority") as u32).max(CLUSTER_CRITICAL),
+            false => values.count("priority") as u32,
+        },
+        pool: None,
+        more_pools: Vec::new(),
+        cpu: values.count("cpu") as u32,
+        memory: values.count("memory") as u32,
+        spread: spread_of(fields),
+        spread_honours_taints: values.choice("node_taints_policy") == "Honor",
+        pre_stop: values.span("pre_stop"),
+        pre_stop_kind: match values.choice("pre_stop_kind") {
+            "sleep" => PreStopKind::Sleep,
+            _ => PreStopKind::Exec,
+        },
+        grace: values.span("grace"),
+        on_sigterm: on_sigterm_of(fields),
+        unready_at_stop: values.flag("unready_at_stop"),
+        sidecar_goes_first: false,
+        reaction: values.dist("reaction"),
+        start_up: values.dist("start_up"),
+        readiness: None,
+        liveness: None,
+        startup: None,
+        image_pull: values.dist("image_pull"),
+        host_port: values.flag("host_port") || values.flag("host_network"),
+        host_network: values.flag("host_network"),
+        is_kube_proxy: values.choice("addon") == "kube-proxy",
+        is_cni: values.choice("addon") == "cni",
+        volume: None,
+        local_data: values.flag("local_data"),
+        rollout: RolloutSpec::DEFAULT,
+        service: match values.choice("service") {
+            "LoadBalancer" => ServiceKind::LoadBalancer,
+            _ => ServiceKind::ClusterIp,
+        },
+        balancer: None,
+        latency: values.dist("latency"),
+        concurrency: fields.optional("concurrency").map(|values| values.count("concurrency") as u32),
+        latency_busy: fields.optional("latency_busy").map(|values| values.dist("latency_busy")),
+        warm_up: values.span("warm_up"),
+        router: None,
+        delivered: false,
+        flaw: FlawSpec::NONE,
+        hpa: None,
+        uses_apis: Vec::new(),
+        restart_at: fields.optional("restart_at").map(|values| values.span("restart_at")),
+    }
+}

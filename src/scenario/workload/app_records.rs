@@ -1,0 +1,533 @@
+//! Setting definitions for `[app.NAME]` and its nested tables, except `traffic`, `rollout` and `load_balancer`.
+
+use crate::base::Span;
+use crate::config::quantity::LONGEST;
+use crate::config::{Kind, Resource, Setting};
+use crate::scenario::settings::record::{
+    POD_WARN_BELOW, count, dist, estimate, flag, period, resource, setting, span, table,
+};
+use crate::scenario::settings::section::{OptionalSetting, Presets, Section};
+
+const APPS_SOURCE: &str = "kubernetes pkg/apis/apps/v1/defaults.go";
+const CORE_SOURCE: &str = "kubernetes pkg/apis/core/v1/defaults.go";
+
+/// The top-level settings of `[app.NAME]`.
+pub(crate) static APP: Section = Section {
+    entry: &table("app", "A workload and its Service.", &APP_SETTINGS, &[APPS_SOURCE, CORE_SOURCE]),
+    optionals: &[&POOL, &CONCURRENCY, &LATENCY_BUSY, &RESTART_AT],
+};
+static APP_SETTINGS: [Setting; 26] = [
+    setting(
+        "kind",
+        Kind::Choice(&["Deployment", "StatefulSet", "DaemonSet", "Pod", "Job"]),
+        "\"Deployment\"",
+        "Workload kind. A Deployment runs `replicas` interchangeable pods; a StatefulSet runs at most one pod per \
+         ordinal (`web-0`, `web-1`); a DaemonSet runs one pod on each eligible node, even if cordoned. `Pod` means \
+         bare pods, which are never replaced. A Job's pods run throughout the upgrade and start over when replaced.",
+        "rollproof's choice: the default workload kind is Deployment, because it is the simplest in kubernetes apps/v1",
+    ),
+    count(
+        ("replicas", "pods"),
+        (0, u32::MAX as u64),
+        "1",
+        "Number of pods (spec.replicas); at most 3,000,000 across all workloads. Ignored for a DaemonSet.",
+        APPS_SOURCE,
+    ),
+    setting(
+        "pod_management",
+        Kind::Choice(&["OrderedReady", "Parallel"]),
+        "\"OrderedReady\"",
+        "podManagementPolicy of a StatefulSet: `OrderedReady` creates each pod once the previous one is Ready; \
+         `Parallel` creates all pods at once.",
+        APPS_SOURCE,
+    ),
+    flag(
+        "tolerate_all",
+        "false",
+        "Whether a DaemonSet tolerates every taint, so that it also runs on control-plane nodes and in other node \
+         pools.",
+        "kubernetes: by default a DaemonSet tolerates only the taints of not-ready or cordoned nodes",
+    ),
+    flag(
+        "local_data",
+        "false",
+        "Whether the pods keep data in an emptyDir volume. The data is lost with the pod, and `kubectl drain` fails \
+         on such a node without --delete-emptydir-data.",
+        "kubernetes: a pod has no emptyDir volume unless its manifest declares one",
+    ),
+    flag(
+        "critical",
+        "false",
+        "Whether the pods have priorityClassName system-cluster-critical. Cluster validation, as in kOps, checks \
+         such pods.",
+        "kubernetes: a pod has no PriorityClass unless its manifest sets one",
+    ),
+    count(
+        ("priority", ""),
+        (0, 2_000_001_000),
+        "0",
+        "Value of the pods' PriorityClass. Pods with a higher priority are scheduled first and can preempt others. \
+         system-cluster-critical (set by `critical`) is 2000000000; system-node-critical is 2000001000.",
+        "kubernetes pkg/apis/scheduling/types.go: DefaultPriorityWhenNoDefaultClassExists",
+    ),
+    resource(
+        ("cpu", Resource::Cpu, POD_WARN_BELOW),
+        (0, 1_000_000),
+        "100",
+        "CPU request of each pod (resources.requests.cpu).",
+        "kubernetes pkg/scheduler/util/non_zero.go: the value that scoring assumes for a pod without a CPU request",
+    ),
+    resource(
+        ("memory", Resource::Memory, POD_WARN_BELOW),
+        (0, 100_000_000),
+        "200",
+        "Memory request of each pod (resources.requests.memory).",
+        "kubernetes pkg/scheduler/util/non_zero.go: the value that scoring assumes for a pod without a memory request",
+    ),
+    setting(
+        "spread",
+        Kind::Choice(&["default", "none", "together", "hosts", "zones", "one-per-host"]),
+        "\"default\"",
+        "How pods are spread over nodes. `default`: the scheduler's best-effort spreading; `none`: no spreading; \
+         `together`: all on one node; `hosts`, `zones`: topologySpreadConstraints with DoNotSchedule; \
+         `one-per-host`: required podAntiAffinity by hostname.",
+        "kubernetes pkg/scheduler: SelectorSpread, or default PodTopologySpread constraints since 1.20",
+    ),
+    count(
+        ("max_skew", "pods"),
+        (1, 1_000_000),
+        "1",
+        "maxSkew of the topology spread constraint, when `spread` is \"hosts\" or \"zones\".",
+        "rollproof's choice: maxSkew is 1, the strictest value, because it has no default in Kubernetes",
+    ),
+    setting(
+        "node_taints_policy",
+        Kind::Choice(&["Ignore", "Honor"]),
+        "\"Ignore\"",
+        "nodeTaintsPolicy of the topology spread constraint. `Honor` excludes nodes whose taints the pods do not \
+         tolerate. With `Ignore`, a tainted control-plane node counts as an empty domain, which limits every other \
+         node to `max_skew` pods.",
+        "kubernetes pkg/scheduler/framework/plugins/podtopologyspread/common.go",
+    ),
+    span(
+        "pre_stop",
+        "\"0s\"",
+        "How long the preStop hook sleeps before the container receives SIGTERM; 0s means no hook.",
+        "kubernetes: no preStop hook by default",
+    ),
+    setting(
+        "pre_stop_kind",
+        Kind::Choice(&["exec", "sleep"]),
+        "\"exec\"",
+        "Handler of the preStop hook: `exec` runs a sleep command in the container; `sleep` uses the kubelet's \
+         built-in sleep action (Kubernetes 1.30 and later).",
+        "kubernetes: exec hooks work in all versions; the sleep action is KEP-3960",
+    ),
+    span(
+        "grace",
+        "\"30s\"",
+        "Time that a pod has to shut down, including its preStop hook, before SIGKILL (terminationGracePeriodSeconds).",
+        CORE_SOURCE,
+    ),
+    setting(
+        "on_sigterm",
+        Kind::Choice(&["exit", "close-idle", "drain", "ignore"]),
+        "\"exit\"",
+        "How the process handles SIGTERM. `exit`: exits immediately; `close-idle`: stops accepting, closes idle \
+         connections and finishes in-flight requests; `drain`: the same, after sending Connection: close or GOAWAY; \
+         `ignore`: keeps serving until SIGKILL.",
+        "POSIX signal(7): by default SIGTERM terminates the process",
+    ),
+    flag(
+        "unready_at_stop",
+        "false",
+        "Whether the readiness probe fails as soon as the preStop hook starts or SIGTERM arrives, while the pod \
+         keeps serving. Routing that depends on readiness then stops sending traffic to the pod.",
+        "kubernetes: the application decides the probe result; Envoy and some frameworks fail it at shutdown",
+    ),
+    dist(
+        "reaction",
+        "{ uniform = [\"1ms\", \"10ms\"] }",
+        "Delay between SIGTERM and the moment the process starts to handle it.",
+        estimate!("a process reacts to SIGTERM in the time that it takes to wake up a thread"),
+    ),
+    dist(
+        "start_up",
+        "{ uniform = [\"500ms\", \"2s\"] }",
+        "Time from the start of the container's process until it accepts connections.",
+        estimate!("a small web server typically starts listening within 2 s"),
+    ),
+    dist(
+        "image_pull",
+        "{ uniform = [\"2s\", \"6s\"] }",
+        "Time to pull the container image on a node that does not have it cached.",
+        estimate!("pulling a 200 MB image runs at 50 to 100 MB/s, plus 1 to 2 s of overhead"),
+    ),
+    setting(
+        "service",
+        Kind::Choice(&["ClusterIP", "LoadBalancer"]),
+        "\"ClusterIP\"",
+        "Type of the workload's Service: `ClusterIP` is reachable only inside the cluster; `LoadBalancer` adds an \
+         external load balancer.",
+        CORE_SOURCE,
+    ),
+    setting(
+        "addon",
+        Kind::Choice(&["none", "kube-proxy", "cni"]),
+        "\"none\"",
+        "Marks a DaemonSet as a cluster add-on. `kube-proxy`: while its pod is down, the node's Service rules are \
+         not updated. `cni`: a new node is Ready only after its pod has started (`join` then covers only the \
+         container runtime); while the pod is down, running pods keep their network but no new pod sandbox can be \
+         created.",
+        "kubeadm, EKS and GKE run kube-proxy as a DaemonSet; kOps runs it as a static pod, which rollproof assumes \
+         by default; for cni, kubernetes pkg/kubelet/nodestatus (ReadyCondition)",
+    ),
+    flag(
+        "host_port",
+        "false",
+        "Whether the containers use a hostPort, which allows at most one of the workload's pods per node.",
+        "kubernetes: no hostPort by default",
+    ),
+    flag(
+        "host_network",
+        "false",
+        "Whether the pods use hostNetwork, which implies `host_port`. On a new node they can start before the pod \
+         network is ready.",
+        CORE_SOURCE,
+    ),
+    dist(
+        "latency",
+        "{ lognormal = { median = \"5ms\", p99 = \"20ms\" } }",
+        "Time that a pod takes to process one request.",
+        estimate!("request latency is that of a small web server; rollproof's measurements on real clusters used 5 ms"),
+    ),
+    span(
+        "warm_up",
+        "\"0s\"",
+        "Warm-up period after a pod starts listening, during which requests take twice as long.",
+        "rollproof's choice: pods have no warm-up period unless the scenario sets one",
+    ),
+];
+static POOL: OptionalSetting = OptionalSetting {
+    entry: table("pool", OptionalSetting::ABOUT, &POOL_SETTING, &["kubernetes: nodeSelector"]),
+    word: "any",
+    absent: true,
+};
+static POOL_SETTING: [Setting; 1] = [setting(
+    "pool",
+    Kind::Names,
+    "\"workers\"",
+    "Node pools that the pods may be scheduled in, as with a nodeSelector. `any` means every pool with `runs_apps = \
+     true`.",
+    "kubernetes: a pod without a nodeSelector can run on any node",
+)];
+static CONCURRENCY: OptionalSetting = OptionalSetting {
+    entry: table("concurrency", OptionalSetting::ABOUT, &CONCURRENCY_SETTING, &["rollproof"]),
+    word: "none",
+    absent: true,
+};
+static CONCURRENCY_SETTING: [Setting; 1] = [count(
+    ("concurrency", "requests"),
+    (1, 1_000_000),
+    "100",
+    "Maximum number of requests that one pod processes at a time; further requests wait in a queue. `none` means no \
+     limit.",
+    "Go net/http: one goroutine per connection, with no limit",
+)];
+static LATENCY_BUSY: OptionalSetting = OptionalSetting {
+    entry: table("latency-busy", OptionalSetting::ABOUT, &LATENCY_BUSY_SETTING, &["Linux sched(7)"]),
+    word: "none",
+    absent: true,
+};
+static LATENCY_BUSY_SETTING: [Setting; 1] = [dist(
+    "latency_busy",
+    "{ uniform = [\"10ms\", \"50ms\"] }",
+    "Time to process a request while the container runtime on any node is creating, starting, stopping or cleaning \
+     up containers. Set it only if the nodes share CPUs.",
+    "Linux sched(7): a runnable thread waits for other threads on its CPU; nodes have dedicated CPUs unless this is \
+     set",
+)];
+static RESTART_AT: OptionalSetting = OptionalSetting {
+    entry: table("restart-at", OptionalSetting::ABOUT, &RESTART_AT_SETTING, &["kubectl rollout restart"]),
+    word: "never",
+    absent: true,
+};
+static RESTART_AT_SETTING: [Setting; 1] = [span(
+    "restart_at",
+    "\"1m\"",
+    "Time, from the start of the run, at which the workload gets a new pod template, as with `kubectl rollout \
+     restart`.",
+    "rollproof's choice: a workload is not restarted unless the scenario schedules it",
+)];
+
+/// The settings of a workload's `readiness`, `liveness` and `startup` probes.
+pub(crate) static PROBE: Section = Section {
+    entry: &table(
+        "probe",
+        "A readiness, liveness or startup probe that the kubelet runs.",
+        &PROBE_SETTINGS,
+        &[CORE_SOURCE],
+    ),
+    optionals: &[],
+};
+const AT_LEAST_ONE_SECOND: Kind = Kind::Duration { min: Span::secs(1), max: LONGEST };
+static PROBE_SETTINGS: [Setting; 5] = [
+    span(
+        "initial_delay",
+        "\"0s\"",
+        "Delay between the container's start and the first probe (initialDelaySeconds).",
+        CORE_SOURCE,
+    ),
+    setting("period", AT_LEAST_ONE_SECOND, "\"10s\"", "Interval between probes (periodSeconds).", CORE_SOURCE),
+    setting(
+        "timeout",
+        AT_LEAST_ONE_SECOND,
+        "\"1s\"",
+        "Time after which an unanswered probe counts as failed (timeoutSeconds).",
+        CORE_SOURCE,
+    ),
+    count(
+        ("success_threshold", "successes"),
+        (1, 1000),
+        "1",
+        "Consecutive successes needed for the probe to pass (successThreshold).",
+        CORE_SOURCE,
+    ),
+    count(
+        ("failure_threshold", "failures"),
+        (1, 1000),
+        "3",
+        "Consecutive failures needed for the probe to fail (failureThreshold).",
+        CORE_SOURCE,
+    ),
+];
+/// The source cited when a workload defaults to having no probe, PodDisruptionBudget, HPA or volume.
+pub(crate) const NONE_SOURCE: &str = "kubernetes: a workload has this feature only if its manifests define it";
+
+/// The settings of `[app.NAME.volume]`.
+pub(crate) static VOLUME: Section = Section {
+    entry: &table(
+        "volume",
+        "A ReadWriteOnce PersistentVolume: one per pod of a StatefulSet, or one shared by all pods of a Deployment.",
+        &VOLUME_SETTINGS,
+        &["kubernetes pkg/controller/volume/attachdetach", "Kubernetes documentation, \"Volumes\", local"],
+    ),
+    optionals: &[],
+};
+static VOLUME_SETTINGS: [Setting; 3] = [
+    setting(
+        "binds",
+        Kind::Choice(&["zone", "node"]),
+        "\"zone\"",
+        "Node affinity of the volume. `zone`: attaches to one node at a time within its zone; `node`: a local \
+         PersistentVolume, which is lost when its node is replaced or wiped.",
+        "kubernetes: the node affinity that cloud provisioners set on a PersistentVolume",
+    ),
+    dist(
+        "attach",
+        "{ lognormal = { median = \"8s\", p99 = \"40s\" } }",
+        "Time to attach the volume to a node and mount it.",
+        estimate!("cloud block volumes usually attach in a few seconds, occasionally in 30 s"),
+    ),
+    dist(
+        "detach",
+        "{ lognormal = { median = \"5s\", p99 = \"30s\" } }",
+        "Time to detach the volume, after which another node can attach it.",
+        estimate!("cloud block volumes usually detach in a few seconds, occasionally in 30 s"),
+    ),
+];
+/// The settings of `[app.NAME.sidecar]`.
+pub(crate) static SIDECAR: Section = Section {
+    entry: &table(
+        "sidecar",
+        "A sidecar container that the workload's requests pass through, such as a service mesh proxy.",
+        &SIDECAR_SETTINGS,
+        &["kubernetes pkg/kubelet/kuberuntime/kuberuntime_container.go", "KEP-753", "istio issue 11682"],
+    ),
+    optionals: &[],
+};
+static SIDECAR_SETTINGS: [Setting; 3] = [
+    flag(
+        "native",
+        "false",
+        "Whether this is a native sidecar (an init container with restartPolicy Always, since 1.29), which starts \
+         before the main container and stops after it. A regular sidecar stops in parallel with the main container, \
+         using its own preStop hook.",
+        "KEP-753: most service meshes run their sidecars as regular containers",
+    ),
+    span(
+        "pre_stop",
+        "\"0s\"",
+        "How long the sidecar's own preStop hook sleeps; 0s means no hook.",
+        "kubernetes: no preStop hook by default",
+    ),
+    setting(
+        "on_sigterm",
+        Kind::Choice(&["exit", "close-idle", "drain"]),
+        "\"close-idle\"",
+        "How the sidecar handles SIGTERM. The values mean the same as in the workload's `on_sigterm`.",
+        "Envoy and linkerd2-proxy stop accepting connections and take a few seconds to finish in-flight requests",
+    ),
+];
+
+/// The settings of `[app.NAME.hpa]`.
+pub(crate) static HPA: Section = Section {
+    entry: &table(
+        "hpa",
+        "A HorizontalPodAutoscaler (HPA) for the workload.",
+        &HPA_SETTINGS,
+        &[HPA_SOURCE, "metrics-server README.md"],
+    ),
+    optionals: &[&HPA_TARGET, &HPA_METRICS],
+};
+const HPA_SOURCE: &str = "kubernetes pkg/apis/autoscaling/v2/defaults.go";
+static HPA_SETTINGS: [Setting; 4] = [
+    count(
+        ("min", "pods"),
+        (1, 1_000_000),
+        "1",
+        "Lowest number of replicas that the HPA scales down to (minReplicas).",
+        HPA_SOURCE,
+    ),
+    count(
+        ("max", "pods"),
+        (1, 1_000_000),
+        "10",
+        "Highest number of replicas that the HPA scales up to (maxReplicas).",
+        "rollproof's choice: an HPA scales up to 10 replicas, because maxReplicas has no default in Kubernetes",
+    ),
+    setting(
+        "target_cpu",
+        Kind::Ratio,
+        "0.8",
+        "The HPA's target CPU usage, as a fraction of each pod's CPU request (averageUtilization).",
+        HPA_SOURCE,
+    ),
+    period(
+        "cpu_time",
+        "\"5ms\"",
+        "CPU time that one request consumes. With `target_cpu`, it determines the HPA's target request rate per pod.",
+        estimate!("a request uses as much CPU time as a small web server takes to answer it"),
+    ),
+];
+static HPA_TARGET: OptionalSetting = OptionalSetting {
+    entry: table("target", OptionalSetting::ABOUT, &HPA_TARGET_SETTING, &[HPA_SOURCE]),
+    word: "cpu",
+    absent: true,
+};
+static HPA_TARGET_SETTING: [Setting; 1] = [setting(
+    "target",
+    Kind::Rate,
+    "100",
+    "The HPA's target in requests per second per pod (averageValue). `cpu` uses `target_cpu` instead.",
+    "kubernetes: a per-pod request rate is a custom metric and needs a metrics adapter",
+)];
+static HPA_METRICS: OptionalSetting = OptionalSetting {
+    entry: table("metrics", OptionalSetting::ABOUT, &HPA_METRICS_SETTING, &["metrics-server README.md"]),
+    word: "always",
+    absent: true,
+};
+static HPA_METRICS_SETTING: [Setting; 1] = [setting(
+    "metrics",
+    Kind::Text,
+    "\"metrics-server\"",
+    "Name of the workload that serves the HPA's metrics. The HPA cannot scale while that workload has no Ready pod. \
+     `always` means metrics are always available.",
+    "metrics-server README.md: a single-replica Deployment unless configured for high availability",
+)];
+
+/// The ingress controller presets for `[app.NAME.router]`.
+pub(crate) static ROUTERS: Presets = Presets {
+    about: "Makes the workload an ingress controller, which watches EndpointSlices and routes directly to backend \
+        pods.",
+    all: &[&NGINX, &ENVOY],
+    source: "rollproof's choice: the default ingress controller is ingress-nginx, because it is the most common",
+};
+static NGINX: Section = Section {
+    entry: &table("nginx", "The ingress-nginx controller.", &NGINX_SETTINGS, &[NGINX_FLAGS, NGINX_CONFIG, NGINX_LUA]),
+    optionals: &[],
+};
+static ENVOY: Section = Section {
+    entry: &table("envoy", "Envoy, with endpoint updates pushed by its control plane.", &ENVOY_SETTINGS, &[ENVOY_DOCS]),
+    optionals: &[],
+};
+const NGINX_FLAGS: &str = "ingress-nginx pkg/flags/flags.go: --sync-rate-limit 0.3";
+const NGINX_LUA: &str = "ingress-nginx rootfs/etc/nginx/lua/balancer.lua: BACKENDS_SYNC_INTERVAL 1";
+const NGINX_CONFIG: &str = "ingress-nginx docs/user-guide/nginx-configuration/configmap.md";
+const ENVOY_DOCS: &str =
+    "Envoy docs: EDS updates are applied as they arrive; no retries unless a route configures them";
+const SYNC_GAP_HELP: &str = "Minimum interval between the ingress controller's endpoint syncs; 0s means no limit.";
+const APPLY_HELP: &str =
+    "Time from the start of an endpoint sync until the ingress controller routes to the new endpoints.";
+const NEXT_TRIES_HELP: &str = "Number of other backend pods to try when a pod is unreachable or, for idempotent \
+    requests, fails mid-request (proxy_next_upstream error timeout).";
+const CONNECT_TIMEOUT_HELP: &str = "Timeout for the ingress controller's connection attempt to a backend pod.";
+const KEEP_ALIVE_HELP: &str = "Whether the ingress controller uses keep-alive connections to backend pods.";
+static NGINX_SETTINGS: [Setting; 5] = [
+    span("sync_gap", "\"3333ms\"", SYNC_GAP_HELP, NGINX_FLAGS),
+    dist("apply", "{ uniform = [\"0s\", \"1s\"] }", APPLY_HELP, NGINX_LUA),
+    count(("next_tries", "tries"), (0, 100), "2", NEXT_TRIES_HELP, NGINX_CONFIG),
+    period("connect_timeout", "\"5s\"", CONNECT_TIMEOUT_HELP, NGINX_CONFIG),
+    flag("keeps", "true", KEEP_ALIVE_HELP, NGINX_CONFIG),
+];
+static ENVOY_SETTINGS: [Setting; 5] = [
+    span("sync_gap", "\"0s\"", SYNC_GAP_HELP, ENVOY_DOCS),
+    dist("apply", "\"100ms\"", APPLY_HELP, "Istio: PILOT_DEBOUNCE_AFTER 100ms"),
+    count(("next_tries", "tries"), (0, 100), "0", NEXT_TRIES_HELP, ENVOY_DOCS),
+    period("connect_timeout", "\"5s\"", CONNECT_TIMEOUT_HELP, "Envoy cluster.connect_timeout: 5s"),
+    flag("keeps", "true", KEEP_ALIVE_HELP, ENVOY_DOCS),
+];
+
+/// The settings of `[app.NAME.flaw]`: defects of a workload's new version.
+pub(crate) static FLAW: Section = Section {
+    entry: &table(
+        "flaw",
+        "Defects to simulate in each new version (pod template) of the workload.",
+        &FLAW_SETTINGS,
+        &[NO_DEFECTS_SOURCE],
+    ),
+    optionals: &[],
+};
+const NO_DEFECTS_SOURCE: &str =
+    "rollproof's choice: a workload's new version has no defects unless the scenario sets them";
+static FLAW_SETTINGS: [Setting; 3] = [
+    flag(
+        "never_ready",
+        "false",
+        "Whether the new version never opens its port, so that its pods never pass a readiness probe.",
+        NO_DEFECTS_SOURCE,
+    ),
+    setting(
+        "errors",
+        Kind::Ratio,
+        "0",
+        "Fraction of requests that pods of the new version answer with a 5xx error.",
+        NO_DEFECTS_SOURCE,
+    ),
+    count(
+        ("slower", "times"),
+        (1, 1000),
+        "1",
+        "Factor by which the new version's request latency exceeds the old version's.",
+        NO_DEFECTS_SOURCE,
+    ),
+];
+
+/// The settings of a PodDisruptionBudget (`pdb` or `[[budget]]`), except `min_available` and `max_unavailable`.
+pub(crate) static PDB: Section = Section {
+    entry: &table(
+        "pdb",
+        "A PodDisruptionBudget (PDB). Set either `min_available` or `max_unavailable`.",
+        &PDB_SETTINGS,
+        &["kubernetes KEP-3017"],
+    ),
+    optionals: &[],
+};
+static PDB_SETTINGS: [Setting; 1] = [setting(
+    "unhealthy_pod_eviction",
+    Kind::Choice(&["IfHealthyBudget", "AlwaysAllow"]),
+    "\"IfHealthyBudget\"",
+    "The PDB's unhealthyPodEvictionPolicy (since 1.27). `AlwaysAllow` permits evicting a pod that is not Ready even \
+     when the PDB is not met.",
+    "kubernetes KEP-3017",
+)];

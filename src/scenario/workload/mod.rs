@@ -1,0 +1,15 @@
+//! The tables that describe what runs on the cluster: workloads, their clients, PDBs and webhooks.
+
+pub(super) mod apis;
+pub(super) mod app;
+pub(super) mod app_records;
+pub(super) mod objects;
+pub(super) mod pdb;
+pub(super) mod role;
+pub(super) mod rollout;
+pub(super) mod rollout_records;
+pub(super) mod service_balancer_records;
+pub(super) mod traffic;
+pub(super) mod traffic_records;
+pub(super) mod webhook;
+pub(super) mod workload_limit;

@@ -1,0 +1,109 @@
+//! `app.NAME.object`: the Kubernetes object that a workload stands for, and where it is defined.
+
+use std::fmt;
+use std::sync::Arc;
+
+use serde::Serialize;
+use serde_json::{Value as Json, json};
+
+use crate::base::CollectMap;
+use crate::config::{Problem, Reader, ValueKind, code};
+use crate::scenario::Scenario;
+use crate::scenario::context::ReadContext;
+use crate::world::ids::AppId;
+use crate::world::spec::{AppSpec, Keeper, WorkloadKind};
+
+/// Identifies a Kubernetes object.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct ObjectName {
+    /// Kind of the Kubernetes object, such as `Deployment`. `Cluster` stands for the cluster as a whole.
+    pub kind: String,
+    /// Namespace of the Kubernetes object. Null for the cluster, and for a workload that was not imported.
+    pub namespace: Option<String>,
+    /// Name of the Kubernetes object.
+    pub name: String,
+}
+
+impl ObjectName {
+    /// `NAMESPACE/NAME`, or only the name if there is no namespace.
+    pub fn qualified(&self) -> String {
+        self.namespace.as_ref().map_or_else(|| self.name.clone(), |namespace| format!("{namespace}/{}", self.name))
+    }
+
+    /// The default object for a workload without an `object` key: its kind and name, without a namespace.
+    pub(crate) fn of(app: &AppSpec) -> ObjectName {
+        let kind = match (app.keeper, app.kind) {
+            (Keeper::Nobody, _) => "Pod",
+            (Keeper::Job, _) => "Job",
+            (Keeper::Controller, WorkloadKind::Deployment) => "Deployment",
+            (Keeper::Controller, WorkloadKind::StatefulSet { .. }) => "StatefulSet",
+            (Keeper::Controller, WorkloadKind::DaemonSet { .. }) => "DaemonSet",
+        };
+        ObjectName { kind: kind.to_owned(), namespace: None, name: app.name.clone() }
+    }
+
+    fn parse(text: &str) -> Option<ObjectName> {
+        let (kind, qualified) = text.split_once(' ')?;
+        let (namespace, name) = qualified.split_once('/')?;
+        let object = ObjectName { kind: kind.to_owned(), namespace: Some(namespace.to_owned()), name: name.to_owned() };
+        Some(object).filter(|_| !kind.is_empty())
+    }
+}
+
+impl fmt::Display for ObjectName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.kind, self.qualified())
+    }
+}
+
+/// Reads `object` from a workload's table.
+pub(crate) fn read(lower: &mut ReadContext<'_>, reader: &mut Reader<'_>) -> Option<ObjectName> {
+    let item = reader.optional("object");
+    lower.page.line_if_set("object", &item);
+    let object = ObjectName::parse(item.string()?);
+    if object.is_none() {
+        let problem = Problem::error(code::VALUE, "`object` must have the form KIND NAMESPACE/NAME", item.place());
+        lower.problems.report(problem.help("write it as in object = \"Deployment shop/web\""));
+    }
+    object
+}
+
+/// The JSON Schema of `app.NAME.object`.
+pub(crate) fn schema() -> Json {
+    json!({
+        "type": "string",
+        "description": "The Kubernetes object that the workload stands for, such as \"Deployment shop/web\". Findings \
+            use this name. It does not affect the simulation.",
+    })
+}
+
+impl Scenario {
+    /// This scenario with the `FILE:LINE` of each workload's manifest, by workload name, as in
+    /// `Imported::places`. Findings then point at the manifests.
+    pub fn with_locations(mut self, locations: impl IntoIterator<Item = (String, String)>) -> Scenario {
+        self.locations = Some(Arc::new(locations.into_iter().collect_map()));
+        self
+    }
+
+    /// The `FILE:LINE` that findings give for each workload, by workload name.
+    pub fn locations(&self) -> BTreeMap<String, String> {
+        self.spec.apps.entries().filter_map(|(id, app)| Some((app.name.clone(), self.location(id)?))).collect()
+    }
+
+    /// The Kubernetes object that a workload stands for.
+    pub(crate) fn object(&self, app: AppId) -> &ObjectName {
+        &self.objects[app]
+    }
+
+    /// The `FILE:LINE` of a workload's manifest, or else of its table in the scenario file.
+    pub(crate) fn location(&self, app: AppId) -> Option<String> {
+        let name = &self.spec.apps[app].name;
+        if let Some(locations) = &self.locations {
+            return locations.get(name).cloned();
+        }
+        let ValueKind::Table(apps) = &self.table.get("app")?.kind else { return None };
+        self.warnings.locate(apps.entry(name)?.0.place)
+    }
+}

@@ -1,0 +1,83 @@
+//! PodDisruptionBudgets (PDBs): a workload's own `pdb`, and `[[budget]]` tables that cover several workloads.
+
+use super::app::ParsedApp;
+use super::app_records::PDB;
+use crate::base::{Id, IntOrPercent};
+use crate::config::printed::printed_value;
+use crate::config::{Item, Problem, Reader, code};
+use crate::scenario::context::{ReadContext, quoted};
+use crate::scenario::settings::section::{Fields, resolve_name};
+use crate::world::ids::AppId;
+use crate::world::spec::{BudgetRule, BudgetSpec, UnhealthyEviction};
+
+/// The rule and eviction policy of a PodDisruptionBudget, and its lines in the resolved scenario.
+pub(crate) struct ParsedPdb {
+    pub(crate) rule: BudgetRule,
+    pub(crate) unhealthy: UnhealthyEviction,
+    pub(crate) lines: Vec<String>,
+}
+
+/// Reads a PDB's rule: exactly one of `min_available` and `max_unavailable`. Source: policy/v1,
+/// PodDisruptionBudgetSpec.
+pub(crate) fn read_pdb(reader: &mut Reader<'_>) -> Option<ParsedPdb> {
+    let fields = Fields::read(&PDB, reader);
+    let (key, item) = reader.one_of(&["min_available", "max_unavailable"])?;
+    let bound: IntOrPercent = item.int_or_percent()?;
+    let rule = match key {
+        "min_available" => BudgetRule::MinAvailable(bound),
+        _ => BudgetRule::MaxUnavailable(bound),
+    };
+    let unhealthy = match fields.values.choice("unhealthy_pod_eviction") {
+        "AlwaysAllow" => UnhealthyEviction::AlwaysAllow,
+        _ => UnhealthyEviction::IfHealthyBudget,
+    };
+    let mut lines = vec![format!("{key} = {}", item.value().map(printed_value).unwrap_or_default())];
+    lines.extend(fields.lines());
+    Some(ParsedPdb { rule, unhealthy, lines })
+}
+
+/// Collects all PodDisruptionBudgets: first each workload's own, then the `[[budget]]` tables.
+pub(crate) fn read(lower: &mut ReadContext<'_>, item: &Item<'_>, apps: &[ParsedApp<'_>]) -> Vec<BudgetSpec> {
+    let own = apps.iter().enumerate().filter_map(|(index, app)| {
+        let demand = app.pdb.as_ref()?;
+        let apps = vec![AppId::from_index(index)];
+        Some(BudgetSpec { name: app.spec.name.clone(), apps, rule: demand.rule, unhealthy: demand.unhealthy })
+    });
+    let mut budgets: Vec<BudgetSpec> = own.collect();
+    for mut reader in item.tables() {
+        let name_item = reader.required("name");
+        let name = name_item.name().unwrap_or_default().to_owned();
+        let selected = reader.required("apps");
+        let known = apps.iter().map(|app| app.spec.name.as_str());
+        let chosen: Vec<(String, Option<usize>)> = selected
+            .items()
+            .iter()
+            .filter_map(|item| Some((item, item.string()?)))
+            .map(|(item, name)| (quoted(name), resolve_name(lower.problems, item, name, "workload", known.clone())))
+            .collect();
+        let demand = read_pdb(&mut reader);
+        reader.finish();
+        if !name.is_empty() && budgets.iter().any(|budget| budget.name == name) {
+            let message = format!(
+                "duplicate PodDisruptionBudget name `{name}` (a workload's own `pdb` is named after the workload)"
+            );
+            lower.problems.report(Problem::error(code::DUPLICATE, message, name_item.place()));
+        }
+        if selected.is_given() && selected.items().is_empty() {
+            lower.problems.report(Problem::error(
+                code::VALUE,
+                "a PodDisruptionBudget must list at least one workload in `apps`",
+                selected.place(),
+            ));
+        }
+        let Some(demand) = demand else { continue };
+        lower.page.header("[[budget]]");
+        lower.page.line(&format!("name = {}", quoted(&name)));
+        let names: Vec<&str> = chosen.iter().map(|(name, _)| name.as_str()).collect();
+        lower.page.line(&format!("apps = [{}]", names.join(", ")));
+        lower.page.lines(&demand.lines);
+        let apps = chosen.iter().filter_map(|(_, index)| index.map(AppId::from_index)).collect();
+        budgets.push(BudgetSpec { name, apps, rule: demand.rule, unhealthy: demand.unhealthy });
+    }
+    budgets
+}

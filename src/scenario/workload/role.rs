@@ -1,0 +1,87 @@
+//! `app.NAME.role`, and the role of a workload that does not set it.
+
+use serde_json::{Value as Json, json};
+
+use crate::config::Reader;
+use crate::scenario::context::ReadContext;
+use crate::scenario::{Scenario, WorkloadRole};
+use crate::world::ids::AppId;
+use crate::world::spec::{RolloutKind, Spec};
+
+/// Reads `role` from a workload's table.
+pub(crate) fn read(lower: &mut ReadContext<'_>, reader: &mut Reader<'_>) -> Option<WorkloadRole> {
+    let item = reader.optional("role");
+    lower.page.line_if_set("role", &item);
+    item.choice(&WorkloadRole::choices())
+}
+
+impl Scenario {
+    /// The role that the scenario gives a workload, or else the one that its settings imply.
+    pub(crate) fn role(&self, app: AppId) -> WorkloadRole {
+        self.roles.get(app).copied().flatten().unwrap_or_else(|| infer_role(&self.spec, app))
+    }
+}
+
+fn infer_role(spec: &Spec, id: AppId) -> WorkloadRole {
+    let app = &spec.apps[id];
+    if app.volume.is_some() || app.is_stateful() && app.replicas == 1 {
+        WorkloadRole::DataStore
+    } else if app.rollout.kind == RolloutKind::Recreate && app.replicas == 1 {
+        WorkloadRole::Singleton
+    } else if spec.webhooks.iter().any(|webhook| webhook.app == id) {
+        WorkloadRole::Webhook
+    } else if app.is_daemon() {
+        WorkloadRole::AddOn
+    } else {
+        WorkloadRole::Stateless
+    }
+}
+
+/// The JSON Schema of `app.NAME.role`.
+pub(crate) fn schema() -> Json {
+    json!({
+        "enum": WorkloadRole::choices().map(|(name, _)| name),
+        "description": "What the workload is for. It does not affect the simulation, but advice never adds replicas to \
+            a data-store, quorum-member or singleton. If omitted, a workload with a volume or a one-pod StatefulSet is \
+            a data-store, one pod with the Recreate strategy is a singleton, a webhook's backend is a webhook, a \
+            DaemonSet is an add-on, and any other workload is stateless.",
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::Id;
+    use crate::scenario::{parse, resolved};
+
+    fn scenario(keys: &str) -> Scenario {
+        let text = format!(
+            "schema = 1\ncluster.version = {{ from = \"1.33\", to = \"1.34\" }}\nstrategy.name = \"kubeadm\"\n\
+             [[node_pool]]\nname = \"workers\"\n[app.web]\n{keys}\n"
+        );
+        parse("roles.toml", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"))
+    }
+
+    #[test]
+    fn the_role_follows_from_the_settings_unless_it_is_given() {
+        for (keys, role) in [
+            ("replicas = 1", WorkloadRole::Stateless),
+            ("volume = {}", WorkloadRole::DataStore),
+            ("kind = \"StatefulSet\"", WorkloadRole::DataStore),
+            ("rollout.type = \"Recreate\"", WorkloadRole::Singleton),
+            ("kind = \"DaemonSet\"", WorkloadRole::AddOn),
+            ("[[webhook]]\nname = \"policy\"\napp = \"web\"\nrules = [\"CREATE pods\"]", WorkloadRole::Webhook),
+            ("volume = {}\nrole = \"quorum-member\"", WorkloadRole::QuorumMember),
+            ("kind = \"StatefulSet\"\nrole = \"stateless\"", WorkloadRole::Stateless),
+        ] {
+            let plan = scenario(keys);
+            let again = parse("resolved.toml", resolved(&plan), &[], None).unwrap();
+            assert_eq!([&plan, &again].map(|plan| plan.role(AppId::from_index(0))), [role; 2], "{keys}");
+        }
+    }
+
+    #[test]
+    fn the_role_does_not_change_what_is_simulated() {
+        assert_eq!(scenario("role = \"singleton\"").spec, scenario("").spec);
+    }
+}

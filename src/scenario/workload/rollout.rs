@@ -1,0 +1,129 @@
+//! `[[rollout]]`: new workload versions deployed by a delivery tool, such as Argo Rollouts or Flagger.
+
+use super::app::ParsedApp;
+use crate::base::{Id, Time};
+use crate::config::{Item, Problem, Reader, code, resolved};
+use crate::scenario::context::{ReadContext, quoted};
+use crate::scenario::settings::section::resolve_name;
+use crate::strategy::delivery::{Asked, CATALOG, Rollout, find};
+use crate::world::ids::AppId;
+use crate::world::spec::Keeper;
+
+/// Reads all `[[rollout]]` tables, and marks the workloads whose ReplicaSets the delivery tool manages.
+pub(crate) fn read(lower: &mut ReadContext<'_>, item: &Item<'_>, apps: &mut [ParsedApp<'_>]) -> Vec<Rollout> {
+    let mut rollouts: Vec<Rollout> = Vec::new();
+    for reader in item.tables() {
+        let Some(rollout) = read_rollout(lower, reader, apps, &rollouts) else { continue };
+        apps[rollout.asked.app.index()].spec.delivered = rollout.entry.owns_sets;
+        rollouts.push(rollout);
+    }
+    rollouts
+}
+
+fn read_rollout(
+    lower: &mut ReadContext<'_>,
+    mut reader: Reader<'_>,
+    apps: &[ParsedApp<'_>],
+    before: &[Rollout],
+) -> Option<Rollout> {
+    let (app_item, tool_item, at) = (reader.required("app"), reader.required("tool"), reader.required("at"));
+    let tool = tool_item.string();
+    let Some(entry) = tool.and_then(|name| lookup_tool(lower, &tool_item, name)) else {
+        // The other keys cannot be validated without a known tool.
+        reader.abandon();
+        return None;
+    };
+    let values = crate::config::read(entry.entry, &mut reader);
+    reader.finish();
+    if let Err(why) = (entry.check)(&values) {
+        lower.problems.report(Problem::error(code::VALUE, why, tool_item.place()));
+    }
+    let (name, at) = (app_item.string()?, at.span()?);
+    let known = apps.iter().map(|app| app.spec.name.as_str());
+    let index = resolve_name(lower.problems, &app_item, name, "workload", known)?;
+    let app = AppId::from_index(index);
+    if before.iter().any(|rollout| rollout.asked.app == app) {
+        let message = format!("workload `{name}` has two rollouts; only one `[[rollout]]` per workload is supported");
+        lower.problems.report(Problem::error(code::DUPLICATE, message, app_item.place()));
+    }
+    let spec = &apps[index].spec;
+    if spec.is_daemon() || spec.is_stateful() || spec.keeper != Keeper::Controller {
+        let message = format!("workload `{name}` is not a Deployment; `[[rollout]]` supports only Deployments");
+        lower.problems.report(Problem::error(code::VALUE, message, app_item.place()));
+    }
+    if apps[index].spec.restart_at.is_some() {
+        let message = format!(
+            "workload `{name}` has both a `[[rollout]]` and `restart_at`; only one new version per workload is \
+             supported"
+        );
+        let help = "remove either the `[[rollout]]` or `restart_at`";
+        lower.problems.report(Problem::error(code::VALUE, message, app_item.place()).help(help));
+    }
+    lower.page.header("[[rollout]]");
+    lower.page.line(&format!("app = {}", quoted(name)));
+    lower.page.line(&format!("tool = {}", quoted(entry.entry.name)));
+    lower.page.line(&format!("at = \"{at}\""));
+    lower.page.lines(&resolved(&values));
+    Some(Rollout { asked: Asked { app, name: name.to_owned(), at: Time::ZERO + at }, entry, values })
+}
+
+fn lookup_tool(
+    lower: &ReadContext<'_>,
+    item: &Item<'_>,
+    name: &str,
+) -> Option<&'static crate::strategy::delivery::DeliveryEntry> {
+    find(name)
+        .map_err(|nearest| {
+            let help = match nearest {
+                Some(meant) => format!("did you mean `{meant}`?"),
+                None => {
+                    let names: Vec<String> = CATALOG.iter().map(|tool| format!("`{}`", tool.entry.name)).collect();
+                    format!("available delivery tools: {}", names.join(", "))
+                }
+            };
+            let message = format!("unknown delivery tool `{name}`");
+            lower.problems.report(Problem::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
+        })
+        .ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::base::{Span, Time};
+    use crate::scenario::{Scenario, parse, resolved};
+
+    fn parse_with_rollout(rollout: &str) -> Result<Scenario, String> {
+        let text = format!(
+            "schema = 1\ncluster.version = {{ from = \"1.30.2\", to = \"1.30.2\" }}\nstrategy.name = \"none\"\n\
+             [[node_pool]]\nname = \"workers\"\ncount = 3\n[app.web]\nreplicas = 4\n{rollout}"
+        );
+        parse("rollouts", &text, &[], None).map_err(|refused| refused.to_string())
+    }
+
+    #[test]
+    fn rollout_round_trips_through_the_resolved_scenario() {
+        let text = "[[rollout]]\napp = \"web\"\ntool = \"argo-canary\"\nat = \"2m\"\nsteps = \"weight 50, pause 1m\"\n";
+        let scenario = parse_with_rollout(text).expect("it is sound");
+        let rollout = &scenario.rollouts[0];
+        assert_eq!((rollout.asked.at, rollout.entry.entry.name), (Time::ZERO + Span::mins(2), "argo-canary"));
+        assert!(scenario.spec.apps.iter().all(|app| app.delivered));
+        let again = parse("rollouts", resolved(&scenario), &[], None).expect("the resolved form is sound");
+        assert_eq!(again.spec, scenario.spec);
+        assert_eq!(format!("{:?}", again.rollouts[0].actor()), format!("{:?}", rollout.actor()));
+    }
+
+    #[test]
+    fn invalid_rollout_is_rejected_with_the_reason() {
+        let of = |more: &str| format!("[[rollout]]\napp = \"web\"\nat = \"2m\"\n{more}\n");
+        for (text, says) in [
+            (of("tool = \"flager\""), "did you mean `flagger`?"),
+            (of("tool = \"flagger\"\ninterval = \"5s\""), "at least 10s"),
+            (of("tool = \"argo-canary\"\nsteps = \"weigh 5\""), "invalid canary step `weigh 5`"),
+            (of("tool = \"flagger\"").replace("web", "wob"), "there is no workload `wob`"),
+            (of("tool = \"flagger\"").repeat(2), "two rollouts"),
+        ] {
+            let refused = parse_with_rollout(&text).expect_err("it is wrong");
+            assert!(refused.contains(says), "{refused}");
+        }
+    }
+}

@@ -1,0 +1,113 @@
+//! Setting definitions for `[app.NAME.rollout]`, for each kind of workload.
+
+use crate::config::{Kind, Setting};
+use crate::scenario::settings::record::{count, setting, span, table};
+use crate::scenario::settings::section::Section;
+
+const APPS_SOURCE: &str = "kubernetes pkg/apis/apps/v1/defaults.go";
+
+/// The update strategy settings of a Deployment.
+pub(crate) static ROLLOUT: Section = Section {
+    entry: &table("rollout", "How the Deployment replaces its pods.", &ROLLOUT_SETTINGS, &[APPS_SOURCE]),
+    optionals: &[],
+};
+static ROLLOUT_SETTINGS: [Setting; 6] = [
+    setting(
+        "type",
+        Kind::Choice(&["RollingUpdate", "Recreate"]),
+        "\"RollingUpdate\"",
+        "The Deployment's strategy.type: `RollingUpdate` replaces a few pods at a time; `Recreate` creates new pods \
+         only after all old pods are gone.",
+        APPS_SOURCE,
+    ),
+    setting(
+        "max_surge",
+        Kind::IntOrPercent,
+        "\"25%\"",
+        "Extra pods allowed during a rolling update (maxSurge). A percentage is rounded up.",
+        APPS_SOURCE,
+    ),
+    setting(
+        "max_unavailable",
+        Kind::IntOrPercent,
+        "\"25%\"",
+        "Pods that can be unavailable during a rolling update (maxUnavailable). A percentage is rounded down.",
+        APPS_SOURCE,
+    ),
+    MIN_READY,
+    span(
+        "progress_deadline",
+        "\"600s\"",
+        "Time without progress after which the Deployment's Progressing condition becomes False \
+         (progressDeadlineSeconds). Kubernetes does not roll back.",
+        APPS_SOURCE,
+    ),
+    IMAGE,
+];
+
+/// The update strategy settings of a StatefulSet.
+pub(crate) static STATEFUL_ROLLOUT: Section = Section {
+    entry: &table("stateful-rollout", "How the StatefulSet replaces its pods.", &STATEFUL_SETTINGS, &[APPS_SOURCE]),
+    optionals: &[],
+};
+static STATEFUL_SETTINGS: [Setting; 4] = [
+    UPDATE_TYPE,
+    count(
+        ("partition", "ordinal"),
+        (0, 1_000_000),
+        "0",
+        "StatefulSet pods with an ordinal below this value keep the old template, even when re-created (partition).",
+        APPS_SOURCE,
+    ),
+    MIN_READY,
+    IMAGE,
+];
+
+/// The update strategy settings of a DaemonSet.
+pub(crate) static DAEMON_ROLLOUT: Section = Section {
+    entry: &table("daemon-rollout", "How the DaemonSet replaces its pods.", &DAEMON_SETTINGS, &[APPS_SOURCE]),
+    optionals: &[],
+};
+static DAEMON_SETTINGS: [Setting; 5] = [
+    UPDATE_TYPE,
+    setting(
+        "max_unavailable",
+        Kind::IntOrPercent,
+        "1",
+        "Nodes that can lack an available DaemonSet pod during a rollout (maxUnavailable). A percentage is rounded \
+         up. Must be 0 if `max_surge` is set.",
+        APPS_SOURCE,
+    ),
+    setting(
+        "max_surge",
+        Kind::IntOrPercent,
+        "0",
+        "Nodes that can run an old and a new DaemonSet pod at once (maxSurge). A percentage is rounded up. Requires \
+         `max_unavailable = 0`.",
+        APPS_SOURCE,
+    ),
+    MIN_READY,
+    IMAGE,
+];
+
+const UPDATE_TYPE: Setting = setting(
+    "type",
+    Kind::Choice(&["RollingUpdate", "OnDelete"]),
+    "\"RollingUpdate\"",
+    "updateStrategy.type: with `RollingUpdate` the controller replaces old pods; with `OnDelete` a pod is updated \
+     only when something else deletes it.",
+    APPS_SOURCE,
+);
+const MIN_READY: Setting = span(
+    "min_ready",
+    "\"0s\"",
+    "How long a new pod must be Ready to count as available (minReadySeconds). StatefulSets support it since 1.22.",
+    APPS_SOURCE,
+);
+const IMAGE: Setting = setting(
+    "image",
+    Kind::Choice(&["good", "never-ready"]),
+    "\"good\"",
+    "Image in the workload's first rollout: `good` behaves like the old image; `never-ready` never opens its port.",
+    "rollproof's choice: a rollout uses a working image unless the scenario says otherwise",
+);

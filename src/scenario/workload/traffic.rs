@@ -1,0 +1,223 @@
+//! `[app.NAME.traffic.NAME]`: groups of clients.
+
+use std::collections::BTreeMap;
+
+use super::app::ParsedApp;
+use super::traffic_records::{CLIENT_GROUP, WAVE};
+use crate::base::{Id, Ratio};
+use crate::config::printed::{printed_key, printed_value};
+use crate::config::quantity::is_label;
+use crate::config::{Diagnostics, Item, Problem, Reader, Values, code};
+use crate::scenario::context::{ReadContext, quoted};
+use crate::scenario::platform::pool::ParsedPool;
+use crate::scenario::settings::section::{Fields, resolve_name};
+use crate::world::ids::{AppId, PoolId};
+use crate::world::spec::{AppSpec, Arrivals, Connections, GroupSpec, Place, RateStep, ServiceKind, Settling, Wave};
+
+/// Reads the client groups of all workloads, in workload order and then in file order.
+pub(crate) fn read_groups(lower: &mut ReadContext<'_>, apps: &[ParsedApp<'_>], pools: &[ParsedPool]) -> Vec<GroupSpec> {
+    let mut groups = Vec::new();
+    let ids = &apps.iter().enumerate().map(|(index, app)| (app.spec.name.as_str(), AppId::from_index(index))).collect();
+    for (index, app) in apps.iter().enumerate() {
+        for (key, item) in app.traffic.entries() {
+            if !is_label(&key.name) {
+                let message = format!("invalid client group name \"{}\"", key.name);
+                let help =
+                    "use at most 63 lower-case letters, digits and `-`, starting and ending with a letter or digit";
+                lower.problems.report(Problem::error(code::VALUE, message, key.place).help(help));
+            }
+            let Some(reader) = item.table() else { continue };
+            lower.page.header(&format!("[{}.traffic.{}]", app.header, printed_key(&key.name)));
+            let known = NameScope { app: AppId::from_index(index), apps, ids, pools };
+            groups.push(read_group(lower, key.name.clone(), reader, &known));
+        }
+    }
+    groups
+}
+
+/// The workload that a client group sends to, and the workloads and node pools that its table may name.
+struct NameScope<'k, 'a> {
+    app: AppId,
+    apps: &'k [ParsedApp<'a>],
+    /// The workloads by name.
+    ids: &'k BTreeMap<&'k str, AppId>,
+    pools: &'k [ParsedPool],
+}
+
+impl NameScope<'_, '_> {
+    /// Resolves the name of a workload, or reports that there is none.
+    fn workload(&self, name: &str, item: &Item<'_>, problems: &Diagnostics) -> Option<AppId> {
+        let names = self.apps.iter().map(|app| app.spec.name.as_str());
+        self.ids
+            .get(name)
+            .copied()
+            .or_else(|| resolve_name(problems, item, name, "workload", names).map(AppId::from_index))
+    }
+}
+
+fn read_group(
+    lower: &mut ReadContext<'_>,
+    name: String,
+    mut reader: Reader<'_>,
+    known: &NameScope<'_, '_>,
+) -> GroupSpec {
+    let from = reader.required("from");
+    let via = read_via(lower, &reader.optional("via"), known);
+    let place = read_client_location(lower, &from, via, known).unwrap_or(Place::Outside);
+    let fields = Fields::read(&CLIENT_GROUP, &mut reader);
+    let steps = read_steps(lower, &reader.optional("steps"));
+    let wave = reader.optional("wave");
+    reader.finish();
+    if via.is_some() && fields.values.choice("connections") == "stream" {
+        let message = "`connections = \"stream\"` cannot be combined with `via`: proxied streams are not simulated";
+        lower.problems.report(Problem::error(code::VALUE, message, from.place()));
+    }
+    lower.page.lines(&fields.lines());
+    let wave = read_wave(lower, &wave);
+    let values = &fields.values;
+    GroupSpec {
+        name,
+        app: known.app,
+        via,
+        connections: effective_connections(
+            connections(values),
+            place,
+            &known.apps[via.unwrap_or(known.app).index()].spec,
+        ),
+        place,
+        rate: values.rate("rps"),
+        steps,
+        wave,
+        arrivals: match values.choice("arrivals") {
+            "constant" => Arrivals::Constant,
+            _ => Arrivals::Poisson,
+        },
+        timeout: values.span("timeout"),
+        retries: values.count("retries") as u32,
+        retry_backoff: values.span("retry_backoff"),
+        retry_budget: fields.optional("retry_budget").map(|values| values.ratio("retry_budget")),
+        idempotent: values.flag("idempotent"),
+        settling: match values.choice("mode") {
+            "per-request" => Settling::PerRequest,
+            _ => Settling::Interval,
+        },
+    }
+}
+
+fn connections(values: &Values) -> Connections {
+    match values.choice("connections") {
+        "kept-alive" if values.choice("pool") == "last-used" => Connections::LastUsed,
+        "kept-alive" => Connections::KeptAlive { pool: values.count("pool_size") as u32 },
+        "stream" => Connections::Stream { count: values.count("streams") as u32 },
+        _ => Connections::New,
+    }
+}
+
+/// The connection mode that the workload sees. A layer 7 load balancer picks a target per request, so external
+/// keep-alive clients behave like new connections. Streams stay on their pod.
+fn effective_connections(connections: Connections, place: Place, asked: &AppSpec) -> Connections {
+    let per_request = asked.balancer.as_ref().is_some_and(|balancer| balancer.per_request);
+    match connections {
+        Connections::KeptAlive { .. } | Connections::LastUsed if per_request && place == Place::Outside => {
+            Connections::New
+        }
+        Connections::New | Connections::KeptAlive { .. } | Connections::LastUsed | Connections::Stream { .. } => {
+            connections
+        }
+    }
+}
+
+/// Reads `via`: the workload that proxies the requests, such as an ingress controller.
+fn read_via(lower: &mut ReadContext<'_>, item: &Item<'_>, known: &NameScope<'_, '_>) -> Option<AppId> {
+    let name = item.string()?;
+    lower.page.line(&format!("via = {}", quoted(name)));
+    let via = known.workload(name, item, lower.problems)?;
+    let refused = if via == known.app {
+        Some("`via` must name a different workload: a workload cannot proxy its own traffic")
+    } else if known.apps[via.index()].spec.concurrency.is_some() {
+        Some("a workload named in `via` cannot set `concurrency`: request queues in a proxy are not simulated")
+    } else {
+        None
+    };
+    if let Some(message) = refused {
+        lower.problems.report(Problem::error(code::VALUE, message, item.place()));
+    }
+    Some(via)
+}
+
+/// Reads `from`, which says where the clients run: `pool:NAME`, `app:NAME` or `outside`.
+fn read_client_location(
+    lower: &mut ReadContext<'_>,
+    item: &Item<'_>,
+    via: Option<AppId>,
+    known: &NameScope<'_, '_>,
+) -> Option<Place> {
+    let text = item.string()?;
+    lower.page.line(&format!("from = {}", quoted(text)));
+    let problems = lower.problems;
+    match text.split_once(':') {
+        Some(("pool", name)) => {
+            let names = known.pools.iter().map(|pool| pool.spec.name.as_str());
+            let pool = PoolId::from_index(resolve_name(problems, item, name, "node pool", names)?);
+            let spec = &known.pools[pool.index()].spec;
+            if spec.upgrade {
+                let message = format!(
+                    "the clients run in node pool `{name}`, which is being upgraded: they go down with its nodes, so \
+                     their results do not reflect the workload's availability"
+                );
+                let help = format!("move the clients to a separate node pool, or set `upgrade = false` for `{name}`");
+                problems.report(Problem::warning(code::VALUE, message, item.place()).help(help));
+            }
+            Some(Place::Pool(pool))
+        }
+        Some(("app", name)) => known.workload(name, item, problems).map(Place::App),
+        None if text == "outside" => {
+            if known.apps[via.unwrap_or(known.app).index()].spec.service != ServiceKind::LoadBalancer {
+                let message = "clients outside the cluster need a Service of type LoadBalancer";
+                let help = "set `service = \"LoadBalancer\"` on the workload that the clients connect to";
+                problems.report(Problem::error(code::VALUE, message, item.place()).help(help));
+            }
+            Some(Place::Outside)
+        }
+        Some(_) | None => {
+            let message = format!("`{}` cannot be \"{text}\"", item.path());
+            let help = "say where the clients run: use \"pool:NAME\", \"app:NAME\" or \"outside\"";
+            problems.report(Problem::error(code::VALUE, message, item.place()).help(help));
+            None
+        }
+    }
+}
+
+fn read_steps(lower: &mut ReadContext<'_>, item: &Item<'_>) -> Vec<RateStep> {
+    let mut steps: Vec<RateStep> = Vec::new();
+    for mut reader in item.tables() {
+        let at = reader.required("at");
+        let (begin, rate) = (at.span(), reader.required("rps").rate());
+        reader.finish();
+        let (Some(begin), Some(rate)) = (begin, rate) else { continue };
+        if steps.last().is_some_and(|last| last.at >= begin) {
+            let message = format!(
+                "traffic `steps` must be in time order: the step at {begin} is not later than the previous one"
+            );
+            lower.problems.report(Problem::error(code::VALUE, message, at.place()));
+        }
+        steps.push(RateStep { at: begin, rate });
+    }
+    if let Some(value) = item.value() {
+        lower.page.line(&format!("steps = {}", printed_value(value)));
+    }
+    steps
+}
+
+fn read_wave(lower: &mut ReadContext<'_>, item: &Item<'_>) -> Option<Wave> {
+    if !item.is_given() || (item.is_string() && item.string() == Some("none")) {
+        let comment = if item.is_given() { "" } else { "  # default: rollproof's choice: a constant request rate" };
+        lower.page.line(&format!("wave = \"none\"{comment}"));
+        return None;
+    }
+    let fields = Fields::read_or_defaults(&WAVE, item);
+    let wave = Wave { period: fields.values.span("period"), amplitude: fields.values.ratio("amplitude") };
+    let header = item.path().to_owned();
+    lower.page.table(&format!("[{header}]"), &fields.lines());
+    (wave.amplitude > Ratio::ZERO).then_some(wave)
+}

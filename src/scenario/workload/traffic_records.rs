@@ -1,0 +1,138 @@
+//! Setting definitions for `[app.NAME.traffic.NAME]`, a group of clients.
+
+use crate::config::{Kind, Setting};
+use crate::scenario::settings::record::{count, flag, period, setting, span, table};
+use crate::scenario::settings::section::{OptionalSetting, Section};
+
+/// The settings of `[app.NAME.traffic.NAME]`, except `from`, `via`, `steps` and `wave`.
+pub(crate) static CLIENT_GROUP: Section = Section {
+    entry: &table(
+        "traffic",
+        "A group of identical clients that send requests to the workload.",
+        &GROUP_SETTINGS,
+        &[SIMPLEST_DEFAULT],
+    ),
+    optionals: &[&RETRY_BUDGET],
+};
+const SIMPLEST_DEFAULT: &str = "rollproof's choice: clients default to the simplest behaviour";
+static GROUP_SETTINGS: [Setting; 11] = [
+    setting(
+        "connections",
+        Kind::Choice(&["new", "kept-alive", "stream"]),
+        "\"new\"",
+        "How clients connect. `new`: one connection per request; `kept-alive`: a pool of keep-alive connections; \
+         `stream`: long-lived streams.",
+        SIMPLEST_DEFAULT,
+    ),
+    setting(
+        "pool",
+        Kind::Choice(&["fixed", "last-used"]),
+        "\"fixed\"",
+        "How clients reuse keep-alive connections. `fixed`: each request uses any of `pool_size` connections; \
+         `last-used`: the pool grows on demand and each request uses the most recently used idle connection (Go \
+         net/http, Apache HttpAsyncClient).",
+        SIMPLEST_DEFAULT,
+    ),
+    count(
+        ("pool_size", "connections"),
+        (1, 100_000),
+        "2",
+        "Number of keep-alive connections per client, with `connections = \"kept-alive\"` and `pool = \"fixed\"`.",
+        "Go net/http: DefaultMaxIdleConnsPerHost",
+    ),
+    count(
+        ("streams", "streams"),
+        (1, 1_000_000),
+        "10",
+        "Total number of streams that the client group keeps open, with `connections = \"stream\"`.",
+        SIMPLEST_DEFAULT,
+    ),
+    setting(
+        "rps",
+        Kind::Rate,
+        "10",
+        "Total requests per second that the client group sends at the start of the run.",
+        SIMPLEST_DEFAULT,
+    ),
+    setting(
+        "arrivals",
+        Kind::Choice(&["constant", "poisson"]),
+        "\"poisson\"",
+        "Request arrival pattern: `constant` uses equal intervals; `poisson` uses independent random intervals.",
+        "rollproof's choice: requests arrive as a Poisson process, because that models many independent clients",
+    ),
+    period(
+        "timeout",
+        "\"5s\"",
+        "Client timeout for a request or a connection attempt.",
+        "rollproof's choice: the client timeout is 5 s, because Go's HTTP client has no default and callers \
+         typically set a few seconds",
+    ),
+    count(
+        ("retries", "tries"),
+        (0, 100),
+        "0",
+        "Maximum number of times that a client retries a failed request.",
+        SIMPLEST_DEFAULT,
+    ),
+    span(
+        "retry_backoff",
+        "\"100ms\"",
+        "How long a client waits before it retries a failed request.",
+        "gRPC retry design: its example sets initialBackoff to 0.1s",
+    ),
+    flag(
+        "idempotent",
+        "true",
+        "Whether requests are idempotent, so that the client library can resend one when a reused connection turns \
+         out to be closed.",
+        "Go net/http Transport: GET and HEAD requests count as idempotent",
+    ),
+    setting(
+        "mode",
+        Kind::Choice(&["interval", "per-request"]),
+        "\"interval\"",
+        "How requests are simulated: `interval` counts them in aggregate between cluster state changes; \
+         `per-request` simulates each one.",
+        "rollproof's choice: requests are counted in aggregate, because that is faster than simulating each one and \
+         gives the same distribution",
+    ),
+];
+static RETRY_BUDGET: OptionalSetting = OptionalSetting {
+    entry: table("retry-budget", OptionalSetting::ABOUT, &RETRY_BUDGET_SETTING, &[SIMPLEST_DEFAULT]),
+    word: "none",
+    absent: true,
+};
+static RETRY_BUDGET_SETTING: [Setting; 1] = [setting(
+    "retry_budget",
+    Kind::Ratio,
+    "0.2",
+    "Retry budget: the maximum number of retries, as a fraction of all requests. `none` means no limit.",
+    "Envoy: budget_percent 20",
+)];
+
+/// The settings of a client group's `wave`: a periodic variation of its request rate.
+pub(crate) static WAVE: Section = Section {
+    entry: &table(
+        "wave",
+        "A periodic variation of the request rate, such as a daily traffic cycle.",
+        &WAVE_SETTINGS,
+        &[SIMPLEST_DEFAULT],
+    ),
+    optionals: &[],
+};
+static WAVE_SETTINGS: [Setting; 2] = [
+    period(
+        "period",
+        "\"24h\"",
+        "Length of one full traffic cycle.",
+        "rollproof's choice: the request rate varies in a daily cycle",
+    ),
+    setting(
+        "amplitude",
+        Kind::Ratio,
+        "0.5",
+        "How far the request rate rises above and falls below the base rate, as a fraction of the base rate.",
+        SIMPLEST_DEFAULT,
+    ),
+];

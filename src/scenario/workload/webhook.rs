@@ -1,0 +1,175 @@
+//! `[[webhook]]`: admission webhooks that are served by the pods of a workload.
+
+use super::app::ParsedApp;
+use crate::base::{Id, Span};
+use crate::config::printed::printed_value;
+use crate::config::{Item, Kind, Problem, Reader, Setting, code};
+use crate::scenario::context::{ReadContext, quoted};
+use crate::scenario::settings::record::{setting, table};
+use crate::scenario::settings::section::{Fields, Section, resolve_name};
+use crate::world::ids::AppId;
+use crate::world::spec::{WebhookRule, WebhookSpec};
+
+/// The settings of `[[webhook]]`, except `name`, `app`, `rules` and `exempt`.
+pub(crate) static WEBHOOK: Section = Section {
+    entry: &table(
+        "webhook",
+        "An admission webhook that is served by the pods of a workload.",
+        &WEBHOOK_SETTINGS,
+        &[ADMISSION_SOURCE],
+    ),
+    optionals: &[],
+};
+const ADMISSION_SOURCE: &str = "kubernetes pkg/apis/admissionregistration/v1/defaults.go";
+static WEBHOOK_SETTINGS: [Setting; 3] = [
+    setting(
+        "type",
+        Kind::Choice(&["validating", "mutating"]),
+        "\"validating\"",
+        "Type of admission webhook. Mutating webhooks are called first, one at a time; validating webhooks are then \
+         called in parallel.",
+        "rollproof's choice: a webhook is validating by default, because that type is more common",
+    ),
+    setting(
+        "failure_policy",
+        Kind::Choice(&["Fail", "Ignore"]),
+        "\"Fail\"",
+        "Whether an API request is rejected (`Fail`) or admitted (`Ignore`) when the webhook does not respond \
+         (failurePolicy).",
+        ADMISSION_SOURCE,
+    ),
+    setting(
+        "timeout",
+        Kind::Duration { min: Span::secs(1), max: Span::secs(30) },
+        "\"10s\"",
+        "How long the API server waits for the webhook to respond (timeoutSeconds).",
+        ADMISSION_SOURCE,
+    ),
+];
+
+/// The API operations that a webhook rule can name.
+const OPERATIONS: [&str; 4] = ["CREATE", "UPDATE", "DELETE", "*"];
+const RESOURCES: [&str; 16] = [
+    "pods",
+    "pods/eviction",
+    "pods/binding",
+    "pods/status",
+    "pods/*",
+    "nodes",
+    "nodes/status",
+    "nodes/*",
+    "replicasets",
+    "deployments",
+    "endpointslices",
+    "poddisruptionbudgets/status",
+    "poddisruptionbudgets/*",
+    "leases",
+    "*",
+    "*/*",
+];
+
+/// Reads all `[[webhook]]` tables.
+pub(crate) fn read(lower: &mut ReadContext<'_>, item: &Item<'_>, apps: &[ParsedApp<'_>]) -> Vec<WebhookSpec> {
+    let mut webhooks: Vec<WebhookSpec> = Vec::new();
+    for reader in item.tables() {
+        webhooks.extend(read_webhook(lower, reader, apps, &webhooks));
+    }
+    webhooks
+}
+
+fn read_webhook(
+    lower: &mut ReadContext<'_>,
+    mut reader: Reader<'_>,
+    apps: &[ParsedApp<'_>],
+    before: &[WebhookSpec],
+) -> Option<WebhookSpec> {
+    let (name_item, app_item) = (reader.required("name"), reader.required("app"));
+    let (rules_item, exempt_item) = (reader.required("rules"), reader.optional("exempt"));
+    let fields = Fields::read(&WEBHOOK, &mut reader);
+    reader.finish();
+    let rules: Vec<WebhookRule> = rules_item.items().iter().filter_map(|item| parse_rule(lower, item)).collect();
+    let of = |lower: &ReadContext<'_>, item: &Item<'_>| {
+        let known = apps.iter().map(|app| app.spec.name.as_str());
+        resolve_name(lower.problems, item, item.string()?, "workload", known).map(AppId::from_index)
+    };
+    let exempt: Vec<AppId> = exempt_item.items().iter().filter_map(|item| of(lower, item)).collect();
+    let name = name_item.name()?.to_owned();
+    if before.iter().any(|webhook| webhook.name == name) {
+        let message = format!("duplicate webhook name `{name}`");
+        lower.problems.report(Problem::error(code::DUPLICATE, message, name_item.place()));
+    }
+    let app = of(lower, &app_item)?;
+    lower.page.header("[[webhook]]");
+    lower.page.line(&format!("name = {}", quoted(&name)));
+    lower.page.line(&format!("app = {}", quoted(app_item.string().unwrap_or_default())));
+    for (key, item) in [("rules", &rules_item), ("exempt", &exempt_item)] {
+        if let Some(value) = item.value() {
+            lower.page.line(&format!("{key} = {}", printed_value(value)));
+        }
+    }
+    lower.page.lines(&fields.lines());
+    Some(WebhookSpec {
+        name,
+        mutating: fields.values.choice("type") == "mutating",
+        app,
+        rules,
+        fails: fields.values.choice("failure_policy") == "Fail",
+        timeout: fields.values.span("timeout"),
+        exempt,
+    })
+}
+
+/// Parses a webhook rule of the form `OPERATION RESOURCE`, such as `CREATE pods/eviction`.
+fn parse_rule(lower: &ReadContext<'_>, item: &Item<'_>) -> Option<WebhookRule> {
+    let text = item.string()?;
+    let words = text.split_once(' ').map(|(operation, resource)| (operation, resource.trim()));
+    match words.filter(|(operation, resource)| OPERATIONS.contains(operation) && RESOURCES.contains(resource)) {
+        Some((operation, resource)) => {
+            Some(WebhookRule { operation: operation.to_owned(), resource: resource.to_owned() })
+        }
+        None => {
+            let message = format!("`{text}` is not a supported webhook rule");
+            let help = format!(
+                "write an operation ({}) and a resource ({}), such as \"CREATE pods\"; `leases` matches only node \
+                 Leases",
+                OPERATIONS.join(", "),
+                RESOURCES.join(", ")
+            );
+            lower.problems.report(Problem::error(code::VALUE, message, item.place()).help(help));
+            None
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::scenario::{Scenario, parse, resolved};
+    use crate::world::ids::WebhookId;
+
+    fn parse_with_webhook(webhook: &str) -> Result<Scenario, String> {
+        let text = format!(
+            "schema = 1\ncluster.version = {{ from = \"1.30.2\", to = \"1.30.2\" }}\nstrategy.name = \"none\"\n\
+             [[node_pool]]\nname = \"workers\"\ncount = 3\n[app.web]\n[app.policy]\n[[webhook]]\nname = \"policy\"\n\
+             app = \"policy\"\n{webhook}"
+        );
+        parse("webhooks", &text, &[], None).map_err(|refused| refused.to_string())
+    }
+
+    #[test]
+    fn webhook_round_trips_through_the_resolved_scenario() {
+        let text = "rules = [\"CREATE pods\", \"* nodes\"]\nexempt = [\"policy\"]\ntimeout = \"5s\"\n";
+        let scenario = parse_with_webhook(text).expect("it is sound");
+        let webhook = &scenario.spec.webhooks[WebhookId(0)];
+        assert!(webhook.fails && !webhook.mutating && webhook.rules.len() == 2 && webhook.exempt.len() == 1);
+        let again = parse("webhooks", resolved(&scenario), &[], None).expect("the resolved form is sound");
+        assert_eq!(again.spec, scenario.spec);
+    }
+
+    #[test]
+    fn unsupported_webhook_rule_is_rejected_with_the_valid_choices() {
+        for text in ["rules = [\"UPDATE secrets\"]\n", "rules = [\"pods\"]\n"] {
+            let refused = parse_with_webhook(text).expect_err("it is wrong");
+            assert!(refused.contains("is not a supported webhook rule") && refused.contains("leases"), "{refused}");
+        }
+    }
+}

@@ -1,0 +1,61 @@
+//! `app.NAME.max_exposed`: a workload's own limit on its time at risk of dropping requests.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value as Json, json};
+
+use super::app::ParsedApp;
+use crate::base::{Id, Span};
+use crate::config::{Diagnostics, Place, Problem, Reader, code};
+use crate::scenario::Scenario;
+use crate::scenario::context::ReadContext;
+use crate::world::ids::AppId;
+
+const KEY: &str = "max_exposed";
+
+/// A workload's limit on its time at risk of dropping requests, as written in the scenario.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct WorkloadLimit {
+    at_risk: Span,
+    place: Place,
+}
+
+/// Reads `max_exposed` from a workload's table.
+pub(crate) fn read(lower: &mut ReadContext<'_>, reader: &mut Reader<'_>) -> Option<WorkloadLimit> {
+    let item = reader.optional(KEY);
+    lower.page.line_if_set(KEY, &item);
+    Some(WorkloadLimit { at_risk: item.span()?, place: item.place() })
+}
+
+/// The limits by workload. A workload beyond its limit is judged by the objective, so a limit below the objective's
+/// `overall` one could never refute the upgrade, and is an error.
+pub(crate) fn collect(apps: &[ParsedApp<'_>], overall: Option<Span>, problems: &Diagnostics) -> BTreeMap<AppId, Span> {
+    let mut limits = BTreeMap::new();
+    for (index, app) in apps.iter().enumerate() {
+        let Some(limit) = app.limit else { continue };
+        if overall.is_none_or(|overall| overall > limit.at_risk) {
+            let message = format!("`{}.{KEY}` has no effect, because `objective.{KEY}` allows more", app.header);
+            let help =
+                format!("set `objective.{KEY}` to at most {}, and give other workloads their own", limit.at_risk);
+            problems.report(Problem::error(code::VALUE, message, limit.place).help(help));
+        }
+        limits.insert(AppId::from_index(index), limit.at_risk);
+    }
+    limits
+}
+
+/// The JSON Schema of `app.NAME.max_exposed`.
+pub(crate) fn schema() -> Json {
+    json!({
+        "type": "string",
+        "description": "How long this workload may be at risk of dropping requests, such as \"60s\". Within that \
+            time its finding is accepted. Beyond it, all of its harm counts against `[objective]`.",
+    })
+}
+
+impl Scenario {
+    /// The workloads that have their own limit on the time at risk of dropping requests.
+    pub(crate) const fn workload_limits(&self) -> &BTreeMap<AppId, Span> {
+        &self.workload_limits
+    }
+}

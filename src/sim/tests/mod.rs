@@ -1,0 +1,5 @@
+//! Tests that simulate whole runs.
+
+mod controller_limits;
+mod initial_nodes;
+mod optimizations;

@@ -1,0 +1,126 @@
+//! Tests that three optimizations do not change a run: lazy watch delivery, compacting idle kubelet pod workers, and
+//! aggregating the endpoints of large workloads.
+
+use std::path::PathBuf;
+
+use proptest::prelude::*;
+
+use crate::scenario::{self, Scenario};
+use crate::sim::outcome::{Outcome, Requests};
+use crate::sim::simulation::{Simulation, Watch};
+use crate::world::cluster::World;
+
+/// Scenarios in which kube-proxies sync, restart, lose their API server and terminate with their nodes.
+const KUBE_PROXY_SCENARIOS: [&str; 6] =
+    ["book-ch18", "no-prestop", "ingress-drained", "kcp-surge", "webhook-leases", "strategies/big-bang-worst"];
+
+/// Scenarios in which containers are probed, start late, crash, restart, and outlive their kubelets or nodes.
+const PROBE_SCENARIOS: [&str; 8] = [
+    "book-ch18",
+    "measured-cluster",
+    "measured/nodekill",
+    "stateful-zones",
+    "webhook-leases",
+    "strategies/in-place-no-drain-worst",
+    "strategies/kubeadm-worst",
+    "strategies/talos-os-best",
+];
+
+/// A scenario with over 1,000 pods on nodes that are drained or powered off. Some pods stop before every kube-proxy has
+/// removed their endpoints.
+const LARGE_WORKLOAD_SCENARIO: &str = r#"
+schema = 1
+name = "crowd"
+[cluster]
+version = { from = "1.27.16", to = "1.28.15" }
+[[node_pool]]
+name = "workers"
+count = 6
+cpu = 64000
+memory = 256000
+max_pods = 250
+[[node_pool]]
+name = "clients"
+count = 2
+upgrade = false
+runs_apps = false
+[app.web]
+replicas = 1050
+cpu = 100
+memory = 100
+pre_stop = "120ms"
+on_sigterm = "close-idle"
+readiness = { period = "2s" }
+traffic.new = { from = "pool:clients", rps = 200 }
+[[fault]]
+kind = "node-power-off"
+target = "workers-4"
+at = "3m"
+[strategy]
+name = "kubeadm"
+"#;
+
+/// The digest and event count of a run whose world is modified by `change` before it starts.
+fn digest_and_event_count(name: &str, seed: u64, change: fn(&mut World)) -> (String, u64) {
+    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(format!("scenarios/{name}.toml"));
+    let outcome = run(&scenario::load(&path, &[], None).unwrap_or_else(|refused| panic!("{refused}")), seed, change);
+    (outcome.digest, outcome.events)
+}
+
+fn run(scenario: &Scenario, seed: u64, change: fn(&mut World)) -> Outcome {
+    let mut simulation = Simulation::new(scenario, seed, false).expect("its cluster is healthy");
+    change(&mut simulation.world);
+    simulation.complete(scenario, Watch::default()).expect("it ends").outcome
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(crate::base::proptest_cases(24)))]
+
+    #[test]
+    fn lazy_watch_delivery_to_kube_proxy_does_not_change_the_run(
+        name in prop::sample::select(&KUBE_PROXY_SCENARIOS[..]), seed in 1_u64..1_000
+    ) {
+        let ((lazy, few), (eager, many)) = (
+            digest_and_event_count(name, seed, |_| {}), digest_and_event_count(name, seed, World::delivers_eagerly)
+        );
+        prop_assert_eq!(lazy, eager, "{} {}", name, seed);
+        prop_assert!(few <= many);
+    }
+
+    #[test]
+    fn compacting_idle_pod_workers_does_not_change_the_run(
+        name in prop::sample::select(&PROBE_SCENARIOS[..]), seed in 1_u64..1_000
+    ) {
+        prop_assert_eq!(
+            digest_and_event_count(name, seed, |_| {}),
+            digest_and_event_count(name, seed, World::wakes_workers),
+            "{} {}",
+            name,
+            seed
+        );
+    }
+}
+
+#[test]
+fn aggregating_endpoints_of_a_large_workload_does_not_change_the_run() {
+    let plan =
+        scenario::parse("crowd.toml", LARGE_WORKLOAD_SCENARIO, &[], None).unwrap_or_else(|refused| panic!("{refused}"));
+    let mut lost = 0;
+    for seed in 1..=2 {
+        let [crowded, listed] = [|_: &mut World| {}, World::lists_crowds].map(|change| run(&plan, seed, change));
+        assert_eq!((&crowded.digest, crowded.events), (&listed.digest, listed.events), "seed {seed}");
+        let counts = |it: &Requests| (it.sent, it.ok, it.lost, it.in_flight, it.by_cause.clone());
+        assert_eq!(counts(&crowded.requests), counts(&listed.requests), "seed {seed}");
+        lost += crowded.requests.lost;
+    }
+    assert!(lost > 0, "crowds are left, and found again");
+}
+
+#[test]
+fn lazy_watch_delivery_saves_over_a_tenth_of_the_events() {
+    let (few, many) = (
+        digest_and_event_count("perf/roll-500", 1, |_| {}).1,
+        digest_and_event_count("perf/roll-500", 1, World::delivers_eagerly).1,
+    );
+    assert!(few * 10 < many * 9, "{few} events instead of {many}");
+}

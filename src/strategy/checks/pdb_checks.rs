@@ -1,0 +1,40 @@
+//! PodDisruptionBudget (PDB) checks that some tools run before they disrupt a node.
+
+use crate::base::{Id, IntOrPercent};
+use crate::strategy::actor::NotYet;
+use crate::world::ids::{NodeId, PodId};
+use crate::world::messages::reported::Reported;
+use crate::world::spec::{BudgetRule, Spec, UnhealthyEviction};
+
+/// Returns the first pod on `node` whose eviction a PDB would block now, based on `status.disruptionsAllowed`. As in
+/// the real tools, each pod is checked on its own, although two pods of one workload may not be evictable together.
+/// DaemonSet pods and finished or terminating pods are skipped.
+///
+/// Sources: karpenter `pkg/utils/pdb/pdb.go`, `isEvictable`; autoscaler `simulator/drainability/rules/pdb/rule.go`.
+pub(crate) fn first_pdb_blocker(node: NodeId, seen: &Reported<'_>) -> Option<NotYet> {
+    seen.pods_on(node).iter().find_map(|pod| pdb_blocker(*pod, seen))
+}
+
+fn pdb_blocker(pod: PodId, seen: &Reported<'_>) -> Option<NotYet> {
+    let object = seen.pod(pod).filter(|object| object.is_live() && object.deleting.is_none())?;
+    if seen.is_of_daemon_set(pod) {
+        return None;
+    }
+    match *seen.store().budgets_of(object.app) {
+        [] => None,
+        [budget] => {
+            let goes = !object.ready && seen.spec.budgets[budget.index()].unhealthy == UnhealthyEviction::AlwaysAllow;
+            let spent = seen.store().budgets().now(budget).allowed == 0;
+            (spent && !goes).then_some(NotYet::BudgetSpent { pod })
+        }
+        [_, _, ..] => Some(NotYet::SeveralBudgets { pod }),
+    }
+}
+
+/// Returns an error message for the first PDB that can never allow an eviction because its `maxUnavailable` is zero.
+pub(crate) fn unsatisfiable_pdb_error(spec: &Spec) -> Option<String> {
+    let nothing =
+        |rule: BudgetRule| matches!(rule, BudgetRule::MaxUnavailable(IntOrPercent::Int(0) | IntOrPercent::Percent(0)));
+    let budget = spec.budgets.iter().find(|budget| nothing(budget.rule))?;
+    Some(format!("PodDisruptionBudget {} has maxUnavailable = 0", budget.name))
+}

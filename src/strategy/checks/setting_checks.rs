@@ -1,0 +1,144 @@
+//! Finds combinations of settings that the real upgrade tool rejects or ignores.
+//!
+//! The range of a single duration or count is part of its `Setting`.
+
+use crate::base::{IntOrPercent, Span};
+use crate::config::{Place, Problem, Severity, Values, code};
+use crate::strategy::machinery::is_zero;
+
+/// The most nodes that EKS updates at once. Source: EKS API reference, NodegroupUpdateConfig.
+const EKS_MAX_UNAVAILABLE: u32 = 100;
+/// The shortest maintenance window that GKE considers and AKS recommends. Sources: GKE documentation, "Configure
+/// maintenance windows and exclusions"; AKS documentation, planned-maintenance.
+const MIN_MAINTENANCE_WINDOW: Span = Span::mins(4 * 60);
+
+/// A problem with one setting of an upgrade tool.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct SettingProblem {
+    pub(crate) key: &'static str,
+    pub(crate) severity: Severity,
+    pub(crate) message: String,
+    help: &'static str,
+}
+
+impl SettingProblem {
+    fn error(key: &'static str, message: String, help: &'static str) -> SettingProblem {
+        SettingProblem { key, severity: Severity::Error, message, help }
+    }
+
+    fn warning(key: &'static str, message: String, help: &'static str) -> SettingProblem {
+        SettingProblem { key, severity: Severity::Warning, message, help }
+    }
+
+    /// The diagnostic, at the setting's place in the scenario.
+    pub(crate) fn to_diagnostic(self, values: &Values) -> Problem {
+        let place = values.given(self.key).unwrap_or(Place::Nowhere);
+        Problem { severity: self.severity, ..Problem::error(code::VALUE, self.message, place) }.help(self.help)
+    }
+}
+
+/// Checks a built-in strategy's settings. `nodes` is the size of the largest node pool that they apply to.
+pub(crate) fn check_settings(values: &Values, nodes: u32) -> Vec<SettingProblem> {
+    let found = match values.entry().name {
+        "eks-managed" | "eks-managed-minimal" => vec![check_eks_max_unavailable(values, nodes)],
+        // Source: terraform-provider-google documentation, google_container_node_pool, upgrade_settings.
+        "gke-surge" => {
+            vec![check_surge_or_unavailable(values, "GKE"), check_window_length(values, "maintenance_window_duration")]
+        }
+        "gke-blue-green" | "gke-autopilot" => vec![check_window_length(values, "maintenance_window_duration")],
+        "aks-rolling" => check_aks(values),
+        "aks-auto-upgrade" => [check_aks(values), vec![check_window_length(values, "window_lasts")]].concat(),
+        // Source: AKS documentation, blue-green-node-pool-upgrade.
+        "aks-blue-green" => vec![check_nonzero(values, "drain_batch_size")],
+        // Source: gardener/gardener pkg/api/core/validation/shoot.go.
+        "gardener-mcm" => vec![check_surge_or_unavailable(values, "Gardener")],
+        // Source: kubermatic/machine-controller pkg/admission/machinedeployments_validation.go.
+        "kubeone" => vec![check_surge_or_unavailable(values, "KubeOne's machine-controller")],
+        // Only a warning, because the rule is documented for objects whose defaults can break it. Source: cluster-api
+        // api/v1beta1/machinedeployment_types.go.
+        "cluster-api" => vec![check_surge_or_unavailable(values, "Cluster API").map(as_warning)],
+        // Only a warning, because resolved scenarios write out the default of 0, which kOps raises to 1 if there is no
+        // surge. Source: kops pkg/apis/kops/validation/validation.go and pkg/instancegroups/settings.go.
+        "kops" | "kops-1.30" => {
+            let is_explicit = values.given("max_unavailable").is_some();
+            vec![check_surge_or_unavailable(values, "kOps").filter(|_| is_explicit).map(as_warning)]
+        }
+        "karpenter-drift" => vec![check_schedule_duration(values)],
+        "karpenter-expiration" => vec![check_nonzero(values, "of_one_age")],
+        "canary-pool" => vec![check_nonzero(values, "canary")],
+        _ => Vec::new(),
+    };
+    found.into_iter().flatten().collect()
+}
+
+fn check_nonzero(values: &Values, key: &'static str) -> Option<SettingProblem> {
+    let message = || format!("`{key}` cannot be 0 with strategy `{}`", values.entry().name);
+    is_zero(values.int_or_percent(key)).then(|| SettingProblem::error(key, message(), "set it to at least 1 or \"1%\""))
+}
+
+/// Neither a surge node nor an unavailable node is allowed.
+fn check_surge_or_unavailable(values: &Values, tool: &str) -> Option<SettingProblem> {
+    let is_stuck = is_zero(values.int_or_percent("max_surge")) && is_zero(values.int_or_percent("max_unavailable"));
+    let message = format!("{tool} does not allow both `max_surge` and `max_unavailable` to be 0");
+    is_stuck.then(|| SettingProblem::error("max_surge", message, "set one of them to at least 1"))
+}
+
+/// Turns an objection of [`check_surge_or_unavailable`] into a warning.
+fn as_warning(objection: SettingProblem) -> SettingProblem {
+    let message = format!("{}; `max_unavailable` is simulated as 1", objection.message);
+    SettingProblem { severity: Severity::Warning, message, ..objection }
+}
+
+fn check_eks_max_unavailable(values: &Values, nodes: u32) -> Option<SettingProblem> {
+    const KEY: &str = "max_unavailable";
+    let amount = values.int_or_percent(KEY);
+    let count = amount.of_rounding_up(nodes);
+    match amount {
+        IntOrPercent::Int(_) if count > EKS_MAX_UNAVAILABLE => {
+            let message = format!("EKS does not allow `{KEY}` above {EKS_MAX_UNAVAILABLE}");
+            Some(SettingProblem::error(KEY, message, "set it to at most 100"))
+        }
+        IntOrPercent::Percent(_) if count > EKS_MAX_UNAVAILABLE => {
+            let message =
+                format!("`{KEY}` is simulated as {count} nodes, but EKS updates at most {EKS_MAX_UNAVAILABLE}");
+            Some(SettingProblem::warning(KEY, message, "set it to 100 for this node pool"))
+        }
+        IntOrPercent::Int(_) | IntOrPercent::Percent(_) => check_nonzero(values, KEY),
+    }
+}
+
+/// Source: AKS documentation, upgrade-aks-node-pools-rolling and upgrade-options.
+fn check_aks(values: &Values) -> Vec<Option<SettingProblem>> {
+    let is_set = |key: &str| !is_zero(values.int_or_percent(key));
+    let fallback = (is_set("max_surge") && is_set("max_unavailable")).then(|| {
+        let message = "`max_unavailable` has no effect: AKS's fallback from surge nodes to it is not simulated";
+        SettingProblem::warning(
+            "max_unavailable",
+            message.to_owned(),
+            "set `max_surge = 0` to upgrade without surge nodes",
+        )
+    });
+    let blocked = (is_set("max_blocked_nodes") && values.choice("undrainable_node_behavior") != "Cordon").then(|| {
+        let message = "`max_blocked_nodes` has no effect: the first undrainable node stops the upgrade";
+        SettingProblem::warning("max_blocked_nodes", message.to_owned(), "set `undrainable_node_behavior = \"Cordon\"`")
+    });
+    vec![check_surge_or_unavailable(values, "AKS"), fallback, blocked]
+}
+
+/// Only a warning, because a short window still answers how many hours the upgrade needs.
+fn check_window_length(values: &Values, key: &'static str) -> Option<SettingProblem> {
+    let lasts = values.span(key);
+    let message = format!(
+        "the provider expects a maintenance window of at least {MIN_MAINTENANCE_WINDOW}, but `{key}` is {lasts}"
+    );
+    let help = "the shorter window is simulated, but you may not be able to configure it";
+    (!lasts.is_zero() && lasts < MIN_MAINTENANCE_WINDOW).then(|| SettingProblem::warning(key, message, help))
+}
+
+fn check_schedule_duration(values: &Values) -> Option<SettingProblem> {
+    let by_time = (!values.span("schedule").is_zero()).then_some("schedule");
+    let by_amount = (!is_zero(values.int_or_percent("scheduled_budget"))).then_some("scheduled_budget");
+    let key = by_time.or(by_amount).filter(|_| values.span("duration").is_zero())?;
+    let help = "set `duration` to how long the scheduled budget is active each day";
+    Some(SettingProblem::warning(key, format!("`{key}` has no effect without a `duration`"), help))
+}

@@ -1,0 +1,64 @@
+//! How far a kubelet may lag behind the control plane, under Kubernetes' policy or a platform's stricter one.
+
+use crate::base::Version;
+use crate::strategy::managed::Provider;
+use crate::world::behaviour::Behaviour;
+
+/// GKE's limit, in minor versions. Source: GKE documentation, "GKE versioning and support".
+const GKE_MAX_MINOR_SKEW: u16 = 2;
+/// kubeadm allows one minor version before this one. Source: Kubernetes documentation for 1.28 and 1.29, "Creating a
+/// cluster with kubeadm", "kubeadm's skew against the kubelet".
+const KUBEADM_SKEW_RELAXED_IN: u16 = 29;
+
+/// The version skew policy that applies to an upgrade.
+///
+/// EKS and AKS follow Kubernetes. Sources: EKS user guide, "Update existing cluster to new Kubernetes version"; AKS
+/// documentation, supported-kubernetes-versions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SkewPolicy {
+    Kubernetes,
+    Gke,
+    Kubeadm,
+    OpenShift,
+}
+
+impl SkewPolicy {
+    /// The policy of a strategy. `provider` runs the control plane, if it is managed.
+    pub(crate) fn of(strategy: &str, provider: Option<Provider>) -> SkewPolicy {
+        match (provider, strategy) {
+            (Some(Provider::Gke), _) => SkewPolicy::Gke,
+            (Some(Provider::Eks | Provider::Aks | Provider::Other), _) => SkewPolicy::Kubernetes,
+            (None, "kubeadm") => SkewPolicy::Kubeadm,
+            (None, "openshift-mco") => SkewPolicy::OpenShift,
+            (None, _) => SkewPolicy::Kubernetes,
+        }
+    }
+
+    /// The policy's name in messages.
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            SkewPolicy::Kubernetes => "the version skew policy",
+            SkewPolicy::Gke => "GKE",
+            SkewPolicy::Kubeadm => "kubeadm",
+            SkewPolicy::OpenShift => "OpenShift",
+        }
+    }
+
+    /// The number of minor versions by which `kubelet` may be older than the API server at version `server`.
+    pub(crate) fn max_minor_skew(self, kubelet: Version, server: Version) -> u16 {
+        let upstream = Behaviour::of(kubelet).kubelet_skew;
+        match self {
+            SkewPolicy::Gke => upstream.min(GKE_MAX_MINOR_SKEW),
+            SkewPolicy::Kubeadm if server.minor < KUBEADM_SKEW_RELAXED_IN => 1,
+            SkewPolicy::Kubernetes | SkewPolicy::Kubeadm => upstream,
+            // Even OpenShift releases, which have an odd Kubernetes minor version, allow two; the others allow one.
+            // Source: openshift/cluster-kube-apiserver-operator, minSupportedKubeletSkewForOpenShiftVersion.
+            SkewPolicy::OpenShift => 1 + server.minor % 2,
+        }
+    }
+
+    /// Whether `kubelet` may keep running when the API server is at version `server`.
+    pub(crate) fn allows(self, kubelet: Version, server: Version) -> bool {
+        server.minor.saturating_sub(kubelet.minor) <= self.max_minor_skew(kubelet, server)
+    }
+}

@@ -1,0 +1,172 @@
+//! Deliberately unsafe strategies that show the cost of skipping drains, replacing many nodes at once or bypassing
+//! PodDisruptionBudgets.
+
+use super::shell::{DELETE_EMPTYDIR_DATA, FORCE, typed_drain};
+use crate::base::Span;
+use crate::config::{Entry, Kind, Setting, Values};
+use crate::strategy::drain::DrainSettings;
+use crate::strategy::entry::{StrategyEntry, Target};
+use crate::strategy::machinery::parts::{SCRIPT_LOOKS, drain_within, node_ready, replaced, replaced_masters};
+use crate::strategy::machinery::*;
+use crate::strategy::start::START;
+use crate::world::messages::disturbance::MasterProcess;
+
+/// The `in-place-no-drain` strategy: upgrades every node in place without draining it.
+pub static IN_PLACE_NO_DRAIN: StrategyEntry =
+    strategy_entry(&IN_PLACE_ENTRY, |values| Box::new(Run::new(in_place_plan(values))));
+/// The `big-bang` strategy: terminates all nodes of a group at once.
+pub static BIG_BANG: StrategyEntry =
+    strategy_entry(&BIG_BANG_ENTRY, |values| Box::new(Run::new(big_bang_plan(values))));
+/// The `masters-parallel` strategy: replaces several control-plane nodes at a time.
+pub static MASTERS_PARALLEL: StrategyEntry =
+    strategy_entry(&PARALLEL_ENTRY, |values| Box::new(Run::new(parallel_control_plane_plan(values))));
+/// The `delete-drain` strategy: drains nodes by deleting pods instead of evicting them.
+pub static DELETE_DRAIN: StrategyEntry =
+    strategy_entry(&DELETE_DRAIN_ENTRY, |values| Box::new(Run::new(delete_drain_plan(values))));
+
+const fn strategy_entry(entry: &'static Entry, build: fn(&Values) -> Box<dyn crate::strategy::Actor>) -> StrategyEntry {
+    StrategyEntry { entry, build, target: Target::Needed, hides_etcd: false }
+}
+
+const OWN_CHOICE: &str = "rollproof's choice: this strategy is a deliberately unsafe example, not a real tool";
+const SKEW_POLICY_SOURCE: &str =
+    "Kubernetes documentation, \"Version Skew Policy\": drain a node before a minor version upgrade of its kubelet";
+
+static IN_PLACE_ENTRY: Entry = Entry {
+    name: "in-place-no-drain",
+    about: "Unsafe example: upgrades every node in place without cordoning or draining it.",
+    details: "The in-place-no-drain strategy upgrades the control-plane nodes, then the workers, without draining \
+              them. The next node starts when the previous one is Ready.\n\nWith `how = \"reboot\"`, each node \
+              reboots into the new version, which kills its pods. Their endpoints are removed only after the node has \
+              missed heartbeats for the node monitor grace period.\n\nWith `how = \"kubelet\"`, new packages are \
+              installed and the kubelet restarts, as do the static pods on a control-plane node. Other pods keep \
+              running.",
+    settings: &IN_PLACE_SETTINGS,
+    sources: &[SKEW_POLICY_SOURCE],
+};
+
+static IN_PLACE_SETTINGS: [Setting; 3] = [
+    START,
+    setting(
+        "how",
+        Kind::Choice(&["reboot", "kubelet"]),
+        "\"reboot\"",
+        "How each node is upgraded: by rebooting it, or by restarting only the kubelet and static pods.",
+        OWN_CHOICE,
+    ),
+    count("at_once", (1, 5000), "1", "nodes", "Number of worker nodes upgraded at a time.", OWN_CHOICE),
+];
+
+static BIG_BANG_ENTRY: Entry = Entry {
+    name: "big-bang",
+    about: "Unsafe example: terminates all nodes of a node group at once and lets the group launch replacements.",
+    details: "The big-bang strategy terminates all control-plane nodes together, then all nodes of each worker group \
+         together, without cordoning, draining or validating the cluster first. etcd has no quorum until the \
+         replacement control-plane nodes are up; its data survives on its volumes.",
+    settings: &BIG_BANG_SETTINGS,
+    sources: &["kops issue 7315: control-plane nodes replaced a second apart, without drains or validation"],
+};
+
+static BIG_BANG_SETTINGS: [Setting; 2] = [
+    START,
+    setting(
+        "include_control_plane",
+        Kind::Bool,
+        "true",
+        "Whether the control-plane nodes are replaced too. If false, only workers are replaced.",
+        OWN_CHOICE,
+    ),
+];
+
+static PARALLEL_ENTRY: Entry = Entry {
+    name: "masters-parallel",
+    about: "Unsafe example: replaces several control-plane nodes at a time, then workers one at a time.",
+    details: "The masters-parallel strategy replaces several control-plane nodes at once. Each node is cordoned, \
+              drained and terminated, and its replacement must become Ready. Replacing two of three control-plane \
+              nodes at a time always breaks etcd quorum.",
+    settings: &PARALLEL_SETTINGS,
+    sources: &["etcd documentation, FAQ: \"What is failure tolerance?\""],
+};
+
+static PARALLEL_SETTINGS: [Setting; 2] = [
+    START,
+    count("masters_at_once", (1, 9), "2", "nodes", "Number of control-plane nodes replaced at a time.", OWN_CHOICE),
+];
+
+static DELETE_DRAIN_ENTRY: Entry = Entry {
+    name: "delete-drain",
+    about: "Unsafe example: drains nodes by deleting pods instead of evicting them, which bypasses \
+            PodDisruptionBudgets.",
+    details: "The delete-drain strategy runs `kubectl drain --disable-eviction` on one node at a time, control-plane \
+         nodes first. The node is then terminated, and its replacement must become Ready.",
+    settings: &DELETE_DRAIN_SETTINGS,
+    sources: &["kubectl pkg/cmd/drain/drain.go, --disable-eviction"],
+};
+
+static DELETE_DRAIN_SETTINGS: [Setting; 4] = [
+    START,
+    FORCE,
+    DELETE_EMPTYDIR_DATA,
+    setting(
+        "post_drain_delay",
+        SPAN,
+        "\"5s\"",
+        "Time to wait after draining a node before terminating it, like --post-drain-delay in kOps.",
+        OWN_CHOICE,
+    ),
+];
+
+fn in_place_plan(values: &Values) -> Plan {
+    let ready = Gate::of(vec![Condition::NodeReady, Condition::StaticPods], SCRIPT_LOOKS);
+    let (masters, workers) = match values.choice("how") {
+        "kubelet" => {
+            let processes = MasterProcess::ALL.to_vec();
+            let swap = Swap {
+                processes,
+                together: true,
+                one_process: false,
+                every: Span::secs(1),
+                deadline: None,
+                rollback: false,
+            };
+            let kubelet = Step::Transition(Transition::Kubelet);
+            (vec![Step::Swap(swap), kubelet.clone(), Step::Gate(ready.clone())], vec![kubelet, Step::Gate(ready)])
+        }
+        _ => {
+            let steps = vec![Step::Transition(Transition::Upgrade), Step::Gate(ready)];
+            (steps.clone(), steps)
+        }
+    };
+    let at_once = Amount::count(u32::try_from(values.count("at_once")).unwrap_or(u32::MAX));
+    Plan::of(
+        values.span("start"),
+        vec![
+            Stage { template: false, ..Stage::of("masters", Groups::Masters, masters) },
+            Stage { template: false, ..Stage::of("workers", Groups::Workers, workers) }.at_once(at_once),
+        ],
+    )
+}
+
+fn big_bang_plan(values: &Values) -> Plan {
+    let everything = Amount::count(u32::MAX);
+    let steps = vec![Step::Transition(Transition::Terminate), Step::Gate(node_ready(SCRIPT_LOOKS))];
+    let workers = Stage::of("workers", Groups::Workers, steps.clone()).at_once(everything);
+    let masters = Stage::of("masters", Groups::Masters, steps).at_once(everything);
+    let stages = if values.flag("include_control_plane") { vec![masters, workers] } else { vec![workers] };
+    Plan::of(values.span("start"), stages)
+}
+
+fn parallel_control_plane_plan(values: &Values) -> Plan {
+    let at_once = Amount::count(u32::try_from(values.count("masters_at_once")).unwrap_or(u32::MAX));
+    let workers = replaced(drain_within(Span::mins(15)), Span::secs(5));
+    let workers = Stage::of("workers", Groups::Workers, workers);
+    Plan::of(values.span("start"), vec![replaced_masters(at_once), workers])
+}
+
+fn delete_drain_plan(values: &Values) -> Plan {
+    let how = DrainSettings { past_budgets: true, ..typed_drain(values).unwrap_or_default() };
+    let drain = Step::Drain(Drain { how, on_deadline: OnDeadline::Fail });
+    let replace = replaced(drain, values.span("post_drain_delay"));
+    let masters = Stage::of("masters", Groups::Masters, replace.clone());
+    Plan::of(values.span("start"), vec![masters, Stage::of("workers", Groups::Workers, replace)])
+}

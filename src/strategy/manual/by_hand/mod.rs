@@ -1,0 +1,280 @@
+//! An operator's script that restarts every component in place, one node at a time: control-plane nodes first, then
+//! workers.
+//!
+//! If the target version differs, the script installs it while the processes are stopped. Containers keep running
+//! without their kubelet and container runtime. The script exits at the first failed command, as with `set -e`.
+
+mod control_plane;
+mod worker;
+
+use super::shell::{COMMAND_TIME, DELETE_EMPTYDIR_DATA, DRAIN_BY, FORCE, RETRY_TIME, delay_if_scripted, typed_drain};
+use crate::base::{ColdSort, Span};
+use crate::config::{Entry, Kind, Setting, Values};
+use crate::engine::Dist;
+use crate::strategy::actor::{Actor, Orders, Wait};
+use crate::strategy::drain::{DrainSettings, GONE_POLL};
+use crate::strategy::entry::{StrategyEntry, Target};
+use crate::strategy::start::{START, waits_for};
+use crate::strategy::turn::{OrderNumbers, Turn};
+use crate::world::messages::command::Answer;
+use crate::world::messages::disturbance::Signal;
+use crate::world::messages::reported::Reported;
+use control_plane::ControlPlaneRestart;
+use worker::WorkerRestart;
+
+/// The `by-hand` strategy.
+pub static BY_HAND: StrategyEntry = StrategyEntry {
+    entry: &ENTRY,
+    build: |values| Box::new(RestartScript::of(values)),
+    target: Target::Welcome,
+    hides_etcd: false,
+};
+
+static ENTRY: Entry = Entry {
+    name: "by-hand",
+    about: "A manual script that restarts or upgrades every component in place, one node at a time.",
+    details: "The by-hand strategy simulates a manual upgrade script. On each control-plane node, the script stops \
+         kube-controller-manager, kube-scheduler, kube-apiserver and etcd, waits, starts them again and pauses. It \
+         then drains each worker, stops kube-proxy, the kubelet and the container runtime, waits, and starts them \
+         again. When the node is Ready, it uncordons it and pauses. Containers keep running without the kubelet, and \
+         kernel rules stay in place without kube-proxy. If the target version differs from the current one, it is \
+         installed while the processes are stopped. Each command starts when the previous one ends. The script does \
+         not validate the cluster between steps, and exits at the first command that fails.",
+    settings: &SETTINGS,
+    sources: &["Kubernetes documentation, \"Upgrading kubeadm clusters\": the same steps with different tools"],
+};
+
+const DOWNTIME_ESTIMATE: &str =
+    "rollproof's estimate of how long a node's processes stay stopped: the time to install a package";
+const DURATION: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
+
+const fn duration_setting(
+    key: &'static str,
+    default: &'static str,
+    about: &'static str,
+    source: &'static str,
+) -> Setting {
+    Setting { key, about, kind: DURATION, default, unit: "", source }
+}
+
+static SETTINGS: [Setting; 17] = [
+    START,
+    COMMAND_TIME,
+    DRAIN_BY,
+    RETRY_TIME,
+    Setting {
+        key: "half",
+        about: "Which nodes to process: `both` (control plane, then workers), `masters` (control plane only) or \
+                `workers`.",
+        kind: Kind::Choice(&["both", "masters", "workers"]),
+        default: "\"both\"",
+        unit: "",
+        source: "Kubernetes documentation, \"Version Skew Policy\": the control plane first",
+    },
+    Setting {
+        key: "signal",
+        about: "Signal that stops the control-plane processes: `term` (SIGTERM, graceful) or `kill` (SIGKILL, \
+                immediate).",
+        kind: Kind::Choice(&["term", "kill"]),
+        default: "\"term\"",
+        unit: "",
+        source: "systemd.kill(5), KillSignal",
+    },
+    duration_setting(
+        "master_down",
+        "\"10s\"",
+        "Time from stopping the first process on a control-plane node until its processes are started again.",
+        DOWNTIME_ESTIMATE,
+    ),
+    duration_setting(
+        "master_exit",
+        "\"0s\"",
+        "How long control-plane processes may take to exit before they are killed. With 0s the upgrade script does \
+         not wait, and does not replace a process that is still listening on its port when the new one should start.",
+        "systemd.service(5), TimeoutStopSec",
+    ),
+    Setting {
+        key: "etcd_last",
+        about: "Whether etcd is stopped only after the node's other three control-plane processes have exited or been \
+                killed (see `master_exit`).",
+        kind: Kind::Bool,
+        default: "false",
+        unit: "",
+        source: "systemd.unit(5), After: units are stopped in the reverse of their start order",
+    },
+    duration_setting(
+        "master_pause",
+        "\"12s\"",
+        "Pause after starting a control-plane node's processes, before moving to the next node.",
+        "rollproof's estimate of the pause after each control-plane node: the startup time of an API server",
+    ),
+    Setting {
+        key: "drain",
+        about: "Whether each worker is cordoned and drained before its restart, and uncordoned afterwards.",
+        kind: Kind::Bool,
+        default: "true",
+        unit: "",
+        source: "Kubernetes documentation, \"Upgrading Linux nodes\"",
+    },
+    duration_setting(
+        "drain_timeout",
+        "\"0s\"",
+        "Time limit for draining a node (kubectl drain --timeout); 0s means no limit.",
+        "kubectl pkg/cmd/drain/drain.go",
+    ),
+    FORCE,
+    DELETE_EMPTYDIR_DATA,
+    duration_setting(
+        "worker_down",
+        "\"5s\"",
+        "Time from stopping a worker's processes until the first one is started again.",
+        DOWNTIME_ESTIMATE,
+    ),
+    duration_setting(
+        "service_start",
+        "\"1s\"",
+        "Wait after starting each service on a worker: the container runtime, the kubelet and kube-proxy.",
+        "containerd containerd.service: Type=notify, signaled once all plugins are loaded",
+    ),
+    duration_setting(
+        "worker_pause",
+        "\"2s\"",
+        "Pause after uncordoning a worker, before moving to the next one.",
+        "rollproof's estimate of the pause after each worker: the time for a quick check of the node",
+    ),
+];
+
+/// The script's parsed settings, for both control-plane nodes and workers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Settings {
+    start: Span,
+    /// Startup delay of each shell command, until its first request or signal.
+    command_time: Dist,
+    signal: Signal,
+    master_down: Span,
+    /// How long control-plane processes may take to exit before they are killed. With zero the script neither waits nor
+    /// kills them.
+    master_exit: Span,
+    etcd_last: bool,
+    master_pause: Span,
+    /// Drain settings, or `None` if workers are not drained.
+    drain: Option<DrainSettings>,
+    worker_down: Span,
+    service_start: Span,
+    worker_pause: Span,
+}
+
+/// The actor that runs the script.
+#[derive(Clone, Debug)]
+struct RestartScript {
+    settings: Settings,
+    masters: bool,
+    workers: bool,
+    numbers: OrderNumbers,
+    stage: State,
+}
+
+#[derive(Clone, Debug)]
+enum State {
+    Before,
+    /// Processing the remaining nodes, which are in reverse order: the last is the current one.
+    Walking(Vec<NodeRestart>),
+    Over,
+}
+
+#[derive(Clone, Debug)]
+enum NodeRestart {
+    Master(ControlPlaneRestart),
+    Worker(WorkerRestart),
+}
+
+impl Actor for RestartScript {
+    fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
+        let mut numbers = self.numbers;
+        let mut turn = Turn::new(seen, answers, orders, &mut numbers);
+        if matches!(self.stage, State::Before) && !waits_for(self.settings.start, &mut turn) {
+            self.stage = State::Walking(self.plan_restarts(seen));
+        }
+        self.advance_restarts(&mut turn);
+        let wait = turn.wait;
+        self.numbers = numbers;
+        wait
+    }
+
+    fn boxed_clone(&self) -> Box<dyn Actor> {
+        Box::new(self.clone())
+    }
+}
+
+impl RestartScript {
+    fn of(values: &Values) -> RestartScript {
+        let timeout = Some(values.span("drain_timeout")).filter(|timeout| !timeout.is_zero());
+        let half = values.choice("half");
+        let command_time = values.dist("command_time");
+        let each = delay_if_scripted(values.choice("drain_by"), command_time);
+        let retry_time = delay_if_scripted(values.choice("drain_by"), values.dist("retry_time"));
+        let settings = Settings {
+            start: values.span("start"),
+            command_time,
+            signal: if values.choice("signal") == "kill" { Signal::Kill } else { Signal::Term },
+            master_down: values.span("master_down"),
+            master_exit: values.span("master_exit"),
+            etcd_last: values.flag("etcd_last"),
+            master_pause: values.span("master_pause"),
+            drain: values.flag("drain").then(|| DrainSettings {
+                timeout,
+                command_time: each,
+                retry_time,
+                look: GONE_POLL + each.median(),
+                ..typed_drain(values).unwrap_or_default()
+            }),
+            worker_down: values.span("worker_down"),
+            service_start: values.span("service_start"),
+            worker_pause: values.span("worker_pause"),
+        };
+        let (masters, workers) = (half != "workers", half != "masters");
+        RestartScript { settings, masters, workers, numbers: OrderNumbers::default(), stage: State::Before }
+    }
+
+    /// Lists the nodes to process, reversed for use as a stack: control-plane nodes by slot, then each pool's workers
+    /// by slot.
+    fn plan_restarts(&self, seen: &Reported<'_>) -> Vec<NodeRestart> {
+        let mut machines: Vec<_> = seen.instances().filter(|(_, machine)| machine.running).collect();
+        machines.cold_sort_by_key(|(node, machine)| (machine.pool, machine.slot, *node));
+        let turn =
+            |(node, machine): (_, &crate::world::messages::reported::Instance)| match (machine.master, machine.pool) {
+                (Some(master), _) => (self.masters && !seen.workers_only)
+                    .then(|| NodeRestart::Master(ControlPlaneRestart::new(master, node))),
+                (None, Some(pool)) => (self.workers && seen.spec.pools[pool].upgrade)
+                    .then(|| NodeRestart::Worker(WorkerRestart::new(node, machine.label.clone()))),
+                (None, None) => None,
+            };
+        machines.into_iter().rev().filter_map(turn).collect()
+    }
+
+    fn advance_restarts(&mut self, turn: &mut Turn<'_, '_>) {
+        let State::Walking(turns) = &mut self.stage else { return };
+        let mut result = None;
+        while let Some(machine) = turns.last_mut() {
+            result = match machine {
+                NodeRestart::Master(master) => master.step(&self.settings, turn).then_some(Ok(())),
+                NodeRestart::Worker(worker) => worker.step(&self.settings, turn),
+            };
+            match &result {
+                Some(Ok(())) => turns.pop(),
+                Some(Err(_)) | None => break,
+            };
+        }
+        let ended = match (turns.last(), result) {
+            (_, Some(Err(why))) => Err(why),
+            (None, _) => Ok(()),
+            (Some(NodeRestart::Master(master)), _) => return master.register_wakeups(&self.settings, turn),
+            (Some(NodeRestart::Worker(worker)), _) => return worker.register_wakeups(turn),
+        };
+        self.stage = State::Over;
+        turn.orders.ended = Some(ended);
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,110 @@
+use super::*;
+use crate::base::{Time, Version};
+use crate::config::{Diagnostics, Reader, Sources, parse};
+use crate::strategy::tests::harness::{Harness as Scene, secs, spec};
+use crate::world::store::NodeReady;
+
+/// Builds the `by-hand` actor from TOML settings. `command_time` defaults to zero.
+fn script_actor(settings: &str) -> Box<dyn Actor> {
+    let (mut sources, problems) = (Sources::new(), Diagnostics::new());
+    let settings = match settings.contains("command_time") {
+        true => settings.to_owned(),
+        false => format!("{settings}\ncommand_time = \"0s\""),
+    };
+    let id = sources.add("test", &settings);
+    let table = parse(&sources, id, &problems);
+    let mut reader = Reader::new(&table, &problems);
+    let values = crate::config::read(&ENTRY, &mut reader);
+    reader.finish();
+    assert!(!problems.has_errors(), "{settings}");
+    (BY_HAND.build)(&values)
+}
+
+/// Sets up three control-plane nodes and two workers, with no version change.
+fn harness(settings: &str) -> Scene {
+    let mut spec = spec(3, 2);
+    spec.control_plane.to = spec.control_plane.from;
+    Scene::new(spec, script_actor(settings))
+}
+
+fn end_time_and_result(scene: &Scene) -> (Time, Result<(), String>) {
+    scene.ended.clone().expect("it ends")
+}
+
+#[test]
+fn control_plane_nodes_restart_one_at_a_time_and_workers_are_untouched() {
+    let mut scene = harness("half = \"masters\"\nsignal = \"kill\"");
+    scene.run_until(secs(1_000));
+    assert_eq!(end_time_and_result(&scene), (secs(60 + 3 * 22), Ok(())));
+    for (master, at) in [(1, 60), (2, 82), (3, 104)] {
+        for process in ["ControllerManager", "Scheduler", "ApiServer", "Etcd"] {
+            let stop = format!("order stop {process} of master {master} (Kill)");
+            let start = format!("order start {process} of master {master}");
+            assert_eq!((scene.logged_at(&stop), scene.logged_at(&start)), (Some(secs(at)), Some(secs(at + 10))));
+        }
+    }
+    assert!(!scene.transcript().contains("workers"), "{}", scene.transcript());
+}
+
+#[test]
+fn a_worker_is_drained_stopped_started_in_order_and_uncordoned() {
+    let mut scene = harness("half = \"workers\"");
+    scene.add_pod_on("workers-1");
+    scene.allow_disruptions(1);
+    scene.run_until(secs(1_000));
+    let at = |line: &str| scene.logged_at(line).unwrap_or_else(|| panic!("{line} in:\n{}", scene.transcript()));
+    // The cordon and the eviction take 10 ms each. The pod is gone 12 s later, exactly at one of the drain's polls.
+    let stopped = Time::ZERO + Span::millis(72_020);
+    assert_eq!(at("order stop Proxy of workers-1"), stopped);
+    assert_eq!(at("order stop Kubelet of workers-1"), stopped);
+    assert_eq!(at("order start Kubelet of workers-1"), stopped + Span::secs(6));
+    assert_eq!(at("order start Proxy of workers-1"), stopped + Span::secs(7));
+    assert_eq!(at("order uncordon workers-1"), stopped + Span::secs(8));
+    assert_eq!(at("order cordon workers-2"), stopped + Span::millis(10_010));
+    assert_eq!(end_time_and_result(&scene).1, Ok(()));
+}
+
+#[test]
+fn an_unready_node_is_polled_every_second() {
+    let mut scene = harness("half = \"workers\"\ndrain = false");
+    scene.schedule(secs(61), |scene| {
+        let node = scene.node_named("workers-1");
+        scene.set_node_ready(node, NodeReady::False);
+    });
+    scene.schedule(Time::ZERO + Span::millis(70_400), |scene| {
+        let node = scene.node_named("workers-1");
+        scene.set_node_ready(node, NodeReady::True);
+    });
+    scene.run_until(secs(1_000));
+    // Stopped at 60 s, polled from 68 s, found Ready at 71 s, then a 2 s pause.
+    assert_eq!(scene.logged_at("order stop Kubelet of workers-2"), Some(secs(73)), "{}", scene.transcript());
+    assert_eq!(scene.count_logged("order uncordon workers-1"), 0);
+}
+
+#[test]
+fn a_new_version_is_installed_while_everything_is_down() {
+    let mut spec = spec(1, 1);
+    spec.control_plane.to = Version { patch: spec.control_plane.from.patch + 1, ..spec.control_plane.from };
+    let to = spec.control_plane.to;
+    let mut scene = Scene::new(spec, script_actor("drain = false"));
+    scene.run_until(secs(1_000));
+    for (label, down, up) in [
+        ("master-1", "order stop Etcd of master 1 (Term)", "order start Etcd of master 1"),
+        ("workers-1", "order stop Kubelet of workers-1", "order start Kubelet of workers-1"),
+    ] {
+        let installed = scene.logged_at(&format!("order install {to} on {label}"));
+        assert!(scene.logged_at(down) < installed && installed <= scene.logged_at(up), "{}", scene.transcript());
+    }
+    assert_eq!(scene.count_logged("order start Kubelet of master-1"), 1);
+    assert!(scene.instances.iter().all(|machine| machine.version == to));
+}
+
+#[test]
+fn the_first_command_that_fails_ends_the_script() {
+    let mut scene = harness("half = \"workers\"\ndrain_timeout = \"8s\"");
+    scene.add_pod_on("workers-1");
+    scene.run_until(secs(1_000));
+    let (_, result) = end_time_and_result(&scene);
+    assert!(result.expect_err("a spent budget").contains("global timeout reached"));
+    assert_eq!(scene.count_logged("order stop Kubelet of workers-1"), 0);
+}

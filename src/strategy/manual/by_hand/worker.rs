@@ -1,0 +1,253 @@
+//! Restarts one worker: drains it, stops its processes, waits, starts them, waits for Ready, uncordons it and pauses.
+
+use super::Settings;
+use crate::base::{Span, Time};
+use crate::strategy::actor::{NotYet, Poll};
+use crate::strategy::drain::Drain;
+use crate::strategy::manual::shell::CommandStartup;
+use crate::strategy::turn::Turn;
+use crate::world::ids::NodeId;
+use crate::world::messages::command::{Command, NodeProcess};
+use crate::world::messages::fact::{StepPhase, Unit};
+use crate::world::messages::reported::Sight;
+use crate::world::store::NodeReady;
+
+/// Polling interval while waiting for the node to be Ready. The first check is immediate. Estimate.
+const READY_POLL: Span = Span::secs(1);
+
+/// A worker's processes in stop order. `None` is the container runtime; stopping it has no simulated effect, because
+/// its containers keep running.
+const STOP_ORDER: [Option<NodeProcess>; 3] = [Some(NodeProcess::Proxy), Some(NodeProcess::Kubelet), None];
+
+/// The state machine that restarts or upgrades one worker.
+#[derive(Clone, Debug)]
+pub(super) struct WorkerRestart {
+    node: NodeId,
+    label: String,
+    phase: Option<StepPhase>,
+    /// Startup delay of the current shell command.
+    launch: CommandStartup,
+    stage: State,
+}
+
+#[derive(Clone, Debug)]
+enum State {
+    Begin,
+    Drain(Drain),
+    /// Stopping the processes; this many entries of [`STOP_ORDER`] are done.
+    Stop(usize),
+    /// Waiting until `at`, then continuing with `then`.
+    Until {
+        at: Time,
+        then: NextAction,
+    },
+    /// Polling until the node is Ready.
+    Ready {
+        looks: Poll,
+    },
+    Uncordon,
+    Uncordoning(u32),
+    Settle,
+    Over,
+}
+
+/// The action that follows a fixed wait in a worker's restart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum NextAction {
+    /// Installs the new version, if any, and starts the container runtime.
+    Runtime,
+    /// Starts the kubelet.
+    Kubelet,
+    /// Starts kube-proxy.
+    Proxy,
+    /// Starts polling for the node to be Ready.
+    Look,
+    /// Finishes this worker.
+    Over,
+}
+
+impl NextAction {
+    /// Whether the action runs a shell command and therefore has a startup delay.
+    fn is_command(self) -> bool {
+        match self {
+            NextAction::Runtime | NextAction::Kubelet | NextAction::Proxy | NextAction::Look => true,
+            NextAction::Over => false,
+        }
+    }
+}
+
+impl WorkerRestart {
+    pub(super) fn new(node: NodeId, label: String) -> WorkerRestart {
+        WorkerRestart { node, label, phase: None, launch: CommandStartup::default(), stage: State::Begin }
+    }
+
+    /// Advances the worker's restart as far as possible. Returns the result once it has finished.
+    pub(super) fn step(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> Option<Result<(), String>> {
+        loop {
+            match self.next_state(settings, turn) {
+                None => return None,
+                Some(Ok(State::Over)) => {
+                    self.enter_phase(None, turn);
+                    return Some(Ok(()));
+                }
+                Some(Ok(stage)) => self.stage = stage,
+                Some(Err(why)) => {
+                    self.enter_phase(None, turn);
+                    return Some(Err(why));
+                }
+            }
+        }
+    }
+
+    /// Returns the next stage or the script's error, or `None` if the script has to wait.
+    fn next_state(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> Option<Result<State, String>> {
+        let (now, ready) = (turn.now(), self.is_ready(turn));
+        let stage = match &mut self.stage {
+            State::Begin => match settings.drain {
+                Some(how) => {
+                    self.enter_phase(Some(StepPhase::Draining), turn);
+                    if !self.launch.has_elapsed(settings.command_time, turn) {
+                        return None;
+                    }
+                    State::Drain(Drain::cordon_first(self.node, how))
+                }
+                None => State::Stop(0),
+            },
+            State::Drain(drain) => {
+                let drained = drain.step(turn)?;
+                turn.remark(drained.told(&self.label));
+                match drained.failure(&self.label, turn.seen) {
+                    None => State::Stop(0),
+                    Some(why) => return Some(Err(why)),
+                }
+            }
+            State::Stop(stopped) => {
+                let stopped = *stopped;
+                self.stop_next_process(stopped, settings, turn)?
+            }
+            State::Until { at, then } if now >= *at => {
+                let then = *then;
+                if then == NextAction::Look {
+                    self.enter_phase(Some(StepPhase::Joining), turn);
+                }
+                if then.is_command() && !self.launch.has_elapsed(settings.command_time, turn) {
+                    return None;
+                }
+                self.perform_action(then, settings, turn)
+            }
+            State::Ready { looks } if looks.ticks_at(now) && ready => match settings.drain {
+                Some(_) => {
+                    self.enter_phase(None, turn);
+                    State::Uncordon
+                }
+                None => State::Settle,
+            },
+            State::Uncordon => {
+                if !self.launch.has_elapsed(settings.command_time, turn) {
+                    return None;
+                }
+                State::Uncordoning(turn.give(Command::Uncordon(self.node)))
+            }
+            State::Uncordoning(order) => match turn.answer(*order)? {
+                Ok(()) => State::Settle,
+                Err(error) => return Some(Err(format!("unable to uncordon node {}: {}", self.label, error.name()))),
+            },
+            State::Settle => {
+                self.enter_phase(Some(StepPhase::Soak), turn);
+                State::Until { at: now + settings.worker_pause, then: NextAction::Over }
+            }
+            State::Until { .. } | State::Ready { .. } | State::Over => return None,
+        };
+        Some(Ok(stage))
+    }
+
+    /// Performs the action `then` after a fixed wait and returns the next stage.
+    fn perform_action(&self, then: NextAction, settings: &Settings, turn: &mut Turn<'_, '_>) -> State {
+        let start = |process| Command::StartNodeProcess { node: self.node, process };
+        let at = turn.now() + settings.service_start;
+        match then {
+            NextAction::Runtime => {
+                self.install_new_version(turn);
+                State::Until { at, then: NextAction::Kubelet }
+            }
+            NextAction::Kubelet => {
+                turn.give(start(NodeProcess::Kubelet));
+                State::Until { at, then: NextAction::Proxy }
+            }
+            NextAction::Proxy => {
+                turn.give(start(NodeProcess::Proxy));
+                State::Until { at, then: NextAction::Look }
+            }
+            NextAction::Look => State::Ready { looks: Poll { phase: turn.now(), period: READY_POLL } },
+            NextAction::Over => State::Over,
+        }
+    }
+
+    /// Stops the next process once its shell command's startup delay has passed, and returns the next stage.
+    fn stop_next_process(&mut self, stopped: usize, settings: &Settings, turn: &mut Turn<'_, '_>) -> Option<State> {
+        self.enter_phase(Some(StepPhase::Transition), turn);
+        let Some(process) = STOP_ORDER.get(stopped) else {
+            return Some(State::Until { at: turn.now() + settings.worker_down, then: NextAction::Runtime });
+        };
+        if !self.launch.has_elapsed(settings.command_time, turn) {
+            return None;
+        }
+        if let Some(process) = *process {
+            turn.give(Command::StopNodeProcess { node: self.node, process });
+        }
+        Some(State::Stop(stopped + 1))
+    }
+
+    fn install_new_version(&self, turn: &mut Turn<'_, '_>) {
+        let version = turn.seen.goal.nodes;
+        if turn.seen.instance(self.node).version != version {
+            turn.give(Command::Install { node: self.node, version });
+        }
+    }
+
+    /// Whether the API server reports the node as Ready. The node stays Ready if its kubelet is down for less than the
+    /// node monitor grace period.
+    fn is_ready(&self, turn: &Turn<'_, '_>) -> bool {
+        turn.seen.api.is_ok() && turn.seen.node(self.node).is_some_and(|node| node.ready == NodeReady::True)
+    }
+
+    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
+    pub(super) fn register_wakeups(&self, turn: &mut Turn<'_, '_>) {
+        if self.launch.register_wakeup(turn) {
+            return;
+        }
+        match &self.stage {
+            State::Drain(drain) => drain.arm(turn),
+            State::Until { at, .. } => {
+                turn.until(*at);
+                turn.blocked(NotYet::Pause);
+            }
+            State::Ready { looks } => {
+                turn.blocked(NotYet::Gate(format!("node {} is not Ready", self.label)));
+                turn.poll(*looks, Sight::Machines);
+                // A change already seen between two polls is not notified again, so set a timer for the next poll.
+                if self.is_ready(turn) {
+                    turn.until(looks.after(turn.now()));
+                }
+            }
+            State::Begin | State::Stop(_) | State::Uncordon | State::Uncordoning(_) | State::Settle | State::Over => {
+                if turn.seen.api.is_err() {
+                    turn.blocked(NotYet::ApiSilent);
+                }
+            }
+        }
+    }
+
+    fn enter_phase(&mut self, phase: Option<StepPhase>, turn: &mut Turn<'_, '_>) {
+        if self.phase == phase {
+            return;
+        }
+        let unit = Unit::Node(self.node);
+        if let Some(left) = std::mem::replace(&mut self.phase, phase) {
+            turn.end(unit, left);
+        }
+        if let Some(phase) = phase {
+            turn.begin(unit, phase);
+        }
+    }
+}

@@ -1,0 +1,262 @@
+//! Runs `kubectl drain` on selected nodes without upgrading anything.
+//!
+//! Source: kubernetes/kubectl `pkg/cmd/drain/drain.go` (`RunDrain`). All named nodes are cordoned first, then drained
+//! one at a time. The first failure ends the command, and the remaining nodes stay cordoned.
+
+use super::shell::{
+    COMMAND_TIME, CommandStartup, DELETE_EMPTYDIR_DATA, DRAIN_BY, FORCE, RETRY_TIME, delay_if_scripted, typed_drain,
+};
+use crate::base::Span;
+use crate::config::{Entry, Kind, Setting, Values};
+use crate::engine::Dist;
+use crate::strategy::actor::{Actor, NotYet, Orders, Wait};
+use crate::strategy::drain::{Drain, DrainSettings, Drained, GONE_POLL};
+use crate::strategy::entry::{StrategyEntry, Target};
+use crate::strategy::start::{START, waits_for};
+use crate::strategy::turn::{OrderNumbers, Turn};
+use crate::world::ids::NodeId;
+use crate::world::messages::command::{Answer, Command};
+use crate::world::messages::fact::{StepPhase, Unit};
+use crate::world::messages::reported::Reported;
+use crate::world::store::ApiError;
+
+/// The `kubectl-drain` strategy.
+pub static KUBECTL_DRAIN: StrategyEntry = StrategyEntry {
+    entry: &ENTRY,
+    build: |values| Box::new(Drainer::of(values)),
+    target: Target::Ignored,
+    hides_etcd: false,
+};
+
+/// Keyword in the `nodes` setting that selects the worker with the most pods.
+const BUSIEST_KEYWORD: &str = "busiest";
+
+static ENTRY: Entry = Entry {
+    name: "kubectl-drain",
+    about: "kubectl drain: cordons the selected nodes and evicts their pods. Upgrades nothing.",
+    details: "The kubectl-drain strategy cordons all nodes listed in `nodes`, then drains them one at a time. All \
+              pods of a node are evicted in parallel, and rejected evictions (HTTP 429) are retried every 5 s. \
+              kubectl checks every second whether the pods have been deleted, and exits when all are. The nodes stay \
+              cordoned. Nothing is upgraded, regardless of `cluster.version.to`.",
+    settings: &[
+        START,
+        COMMAND_TIME,
+        DRAIN_BY,
+        RETRY_TIME,
+        Setting {
+            key: "nodes",
+            about: "Comma-separated names of the nodes to drain, such as `workers-1`. `busiest` selects the worker \
+                    with the most pods when the command starts; ties are broken by name.",
+            kind: Kind::Text,
+            default: "\"busiest\"",
+            unit: "",
+            source: "rollproof's choice: the node with the most pods is drained by default, because draining an empty \
+                 node would test nothing",
+        },
+        Setting {
+            key: "drain_timeout",
+            about: "Maximum time to drain one node (kubectl drain --timeout). 0s waits indefinitely.",
+            kind: Kind::Duration { min: Span::ZERO, max: Span::mins(7 * 24 * 60) },
+            default: "\"0s\"",
+            unit: "",
+            source: "kubectl pkg/cmd/drain/drain.go, --timeout",
+        },
+        Setting {
+            key: "ignore_daemonsets",
+            about: "Whether the drain ignores DaemonSet pods (--ignore-daemonsets). If false, a node with DaemonSet \
+                    pods is cordoned but not drained.",
+            kind: Kind::Bool,
+            default: "false",
+            unit: "",
+            source: "kubectl pkg/cmd/drain/drain.go, --ignore-daemonsets",
+        },
+        FORCE,
+        DELETE_EMPTYDIR_DATA,
+    ],
+    sources: &["kubectl pkg/cmd/drain/drain.go", "kubectl pkg/drain/drain.go"],
+};
+
+#[derive(Clone, Debug)]
+struct Drainer {
+    start: Span,
+    command_time: Dist,
+    /// The node names from the `nodes` setting.
+    nodes: Vec<String>,
+    how: DrainSettings,
+    numbers: OrderNumbers,
+    stage: State,
+}
+
+#[derive(Clone, Debug)]
+enum State {
+    /// The command has not sent its first request yet.
+    Before(CommandStartup),
+    /// Cordoning the first node in `left`; the others follow.
+    Cordoning {
+        order: u32,
+        cordoned: Vec<NodeId>,
+        left: Vec<NodeId>,
+    },
+    /// Draining the last node in `nodes`, which is in reverse order.
+    Draining {
+        drain: Drain,
+        nodes: Vec<NodeId>,
+    },
+    Over,
+}
+
+impl Actor for Drainer {
+    fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
+        let mut numbers = self.numbers;
+        let mut turn = Turn::new(seen, answers, orders, &mut numbers);
+        if let State::Before(launch) = &mut self.stage
+            && !waits_for(self.start, &mut turn)
+            && launch.has_elapsed(self.command_time, &mut turn)
+        {
+            self.begin(&mut turn);
+        }
+        while self.advance(&mut turn) {}
+        self.register_wakeups(&mut turn);
+        let wait = turn.wait;
+        self.numbers = numbers;
+        wait
+    }
+
+    fn boxed_clone(&self) -> Box<dyn Actor> {
+        Box::new(self.clone())
+    }
+}
+
+impl Drainer {
+    fn of(values: &Values) -> Drainer {
+        let labels = values.text("nodes").split(',').map(str::trim).filter(|label| !label.is_empty());
+        let timeout = Some(values.span("drain_timeout")).filter(|timeout| !timeout.is_zero());
+        let ignore_daemonsets = values.flag("ignore_daemonsets");
+        let command_time = values.dist("command_time");
+        let each = delay_if_scripted(values.choice("drain_by"), command_time);
+        let retry_time = delay_if_scripted(values.choice("drain_by"), values.dist("retry_time"));
+        Drainer {
+            start: values.span("start"),
+            command_time,
+            nodes: labels.map(str::to_owned).collect(),
+            how: DrainSettings {
+                timeout,
+                ignore_daemonsets,
+                command_time: each,
+                retry_time,
+                look: GONE_POLL + each.median(),
+                ..typed_drain(values).unwrap_or_default()
+            },
+            numbers: OrderNumbers::default(),
+            stage: State::Before(CommandStartup::default()),
+        }
+    }
+
+    fn begin(&mut self, turn: &mut Turn<'_, '_>) {
+        if turn.seen.api.is_err() {
+            return self.finish(Err("kubectl drain failed: the API server is unreachable".to_owned()), turn);
+        }
+        let mut nodes = Vec::new();
+        for label in &self.nodes {
+            match resolve_node(label, turn.seen) {
+                Some(node) if nodes.contains(&node) => {}
+                Some(node) => nodes.push(node),
+                None => return self.finish(Err(format!("nodes \"{label}\" not found")), turn),
+            }
+        }
+        self.cordon_next(Vec::new(), nodes, turn);
+    }
+
+    fn cordon_next(&mut self, mut cordoned: Vec<NodeId>, left: Vec<NodeId>, turn: &mut Turn<'_, '_>) {
+        match left.first() {
+            Some(node) => {
+                turn.begin(Unit::Node(*node), StepPhase::Cordoned);
+                let order = turn.give(Command::Cordon(*node));
+                self.stage = State::Cordoning { order, cordoned, left };
+            }
+            None => {
+                cordoned.reverse();
+                self.drain_next(cordoned, turn);
+            }
+        }
+    }
+
+    /// Starts draining the last of `nodes`, or finishes if none is left.
+    fn drain_next(&mut self, nodes: Vec<NodeId>, turn: &mut Turn<'_, '_>) {
+        match nodes.last() {
+            Some(node) => {
+                turn.end(Unit::Node(*node), StepPhase::Cordoned);
+                turn.begin(Unit::Node(*node), StepPhase::Draining);
+                self.stage = State::Draining { drain: Drain::of_cordoned(*node, self.how), nodes };
+            }
+            None => self.finish(Ok(()), turn),
+        }
+    }
+
+    /// Advances the state machine by one step. Returns whether it made progress.
+    fn advance(&mut self, turn: &mut Turn<'_, '_>) -> bool {
+        match &mut self.stage {
+            State::Before(_) | State::Over => false,
+            State::Cordoning { order, cordoned, left } => {
+                let Some(result) = turn.answer(*order) else { return false };
+                let (mut cordoned, mut left) = (std::mem::take(cordoned), std::mem::take(left));
+                let node = left.remove(0);
+                cordoned.push(node);
+                match result {
+                    Ok(()) => self.cordon_next(cordoned, left, turn),
+                    Err(error) => self.on_cordon_failed(node, error, turn),
+                }
+                true
+            }
+            State::Draining { drain, nodes } => {
+                let Some(drained) = drain.step(turn) else { return false };
+                let mut nodes = std::mem::take(nodes);
+                if let Some(node) = nodes.pop() {
+                    self.on_drained(node, &drained, nodes, turn);
+                }
+                true
+            }
+        }
+    }
+
+    fn on_cordon_failed(&mut self, node: NodeId, error: ApiError, turn: &mut Turn<'_, '_>) {
+        let label = &turn.seen.instance(node).label;
+        self.finish(Err(format!("unable to cordon node \"{label}\": {error:?}")), turn);
+    }
+
+    fn on_drained(&mut self, node: NodeId, drained: &Drained, left: Vec<NodeId>, turn: &mut Turn<'_, '_>) {
+        turn.end(Unit::Node(node), StepPhase::Draining);
+        let label = turn.seen.instance(node).label.clone();
+        turn.remark(drained.told(&label));
+        match drained.failure(&label, turn.seen) {
+            None => self.drain_next(left, turn),
+            Some(why) => self.finish(Err(why), turn),
+        }
+    }
+
+    fn finish(&mut self, result: Result<(), String>, turn: &mut Turn<'_, '_>) {
+        self.stage = State::Over;
+        turn.orders.ended = Some(result);
+    }
+
+    fn register_wakeups(&self, turn: &mut Turn<'_, '_>) {
+        match &self.stage {
+            State::Draining { drain, .. } => drain.arm(turn),
+            State::Cordoning { .. } if turn.seen.api.is_err() => turn.blocked(NotYet::ApiSilent),
+            State::Before(launch) => {
+                launch.register_wakeup(turn);
+            }
+            State::Cordoning { .. } | State::Over => {}
+        }
+    }
+}
+
+/// Resolves a node name, or `busiest`, to a running, registered node.
+fn resolve_node(label: &str, seen: &Reported<'_>) -> Option<NodeId> {
+    let mut here = seen.instances().filter(|(node, machine)| machine.running && seen.node(*node).is_some());
+    if label != BUSIEST_KEYWORD {
+        return here.find(|(_, machine)| machine.label == label).map(|(node, _)| node);
+    }
+    let workers = here.filter(|(_, machine)| machine.pool.is_some());
+    workers.min_by_key(|(node, machine)| (usize::MAX - seen.pods_to_move(*node), &machine.label)).map(|(node, _)| node)
+}

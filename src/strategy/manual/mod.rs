@@ -1,0 +1,10 @@
+//! Procedures that an operator runs by hand, custom plans, and baselines for comparison.
+
+pub mod baselines;
+pub mod by_hand;
+pub mod kubectl_drain;
+pub mod none;
+pub mod own_plan;
+pub mod rollout_restart;
+pub mod second_pool;
+pub(super) mod shell;

@@ -1,0 +1,64 @@
+//! No upgrade: observes the cluster until the simulated time limit. Only faults and workload rollouts change it.
+
+use crate::base::Time;
+use crate::config::{Entry, Setting};
+use crate::strategy::actor::{Actor, NotYet, Orders, Wait};
+use crate::strategy::entry::{StrategyEntry, Target};
+use crate::strategy::start::START;
+use crate::world::messages::command::Answer;
+use crate::world::messages::reported::Reported;
+
+/// The `none` strategy.
+pub static NONE: StrategyEntry =
+    StrategyEntry { entry: &ENTRY, build: |_| Box::new(IdleActor), target: Target::Ignored, hides_etcd: false };
+
+static ENTRY: Entry = Entry {
+    name: "none",
+    about: "No upgrade: only observes the cluster until the simulated time limit.",
+    details: "Use the `none` strategy to test faults or a workload's own rollout without an upgrade. The run lasts \
+              until `limits.horizon`, and all invariants are checked for that whole time. Nothing is upgraded, \
+              regardless of `cluster.version.to`. `start` only sets the point from which time is counted.",
+    settings: &[Setting {
+        default: "\"0s\"",
+        source: "rollproof's choice: the start delay is 0s, because the `none` strategy performs no upgrade",
+        ..START
+    }],
+    sources: &["the `none` strategy is rollproof's own and does not model a real upgrade tool"],
+};
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct IdleActor;
+
+impl Actor for IdleActor {
+    fn act(&mut self, seen: &Reported<'_>, _: &[Answer], orders: &mut Orders) -> Wait {
+        // The run continues for `tail` after the strategy ends, so finish that long before the time limit.
+        let end = Time::ZERO + seen.spec.horizon.saturating_sub(seen.spec.tail);
+        if seen.now >= end {
+            orders.ended = Some(Ok(()));
+            return Wait::for_answers();
+        }
+        orders.blocked.push(NotYet::Pause);
+        Wait::until(end)
+    }
+
+    fn boxed_clone(&self) -> Box<dyn Actor> {
+        Box::new(self.clone())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::Span;
+    use crate::strategy::tests::harness::{Harness, secs, spec};
+
+    #[test]
+    fn issues_no_commands_and_ends_one_tail_period_before_the_time_limit() {
+        let mut spec = spec(1, 1);
+        (spec.horizon, spec.tail) = (Span::secs(100), Span::secs(30));
+        let mut stage = Harness::new(spec, Box::new(IdleActor));
+        stage.run_until(secs(1_000));
+        assert_eq!(stage.ended, Some((secs(70), Ok(()))));
+        assert_eq!(stage.transcript().lines().count(), 1, "{}", stage.transcript());
+    }
+}

@@ -1,0 +1,53 @@
+//! An actor that runs `kubectl rollout restart` on one workload at a given time, independently of the upgrade strategy.
+
+use crate::base::Time;
+use crate::strategy::actor::{Actor, NotYet, Orders, Wait};
+use crate::world::ids::AppId;
+use crate::world::messages::command::{Answer, Command};
+use crate::world::messages::reported::Reported;
+
+/// Restarts a workload once. A failed request is retried after 5 s, as an operator would.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RolloutRestart {
+    app: AppId,
+    at: Time,
+    asked: bool,
+}
+
+/// Delay before the operator reruns a failed command.
+const RETRY_DELAY: crate::base::Span = crate::base::Span::secs(5);
+
+impl RolloutRestart {
+    /// Creates an actor that restarts `app` at time `at`.
+    pub fn new(app: AppId, at: Time) -> RolloutRestart {
+        RolloutRestart { app, at, asked: false }
+    }
+}
+
+impl Actor for RolloutRestart {
+    fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
+        for answer in answers {
+            match answer.result {
+                Ok(()) => {
+                    orders.ended = Some(Ok(()));
+                    return Wait::for_answers();
+                }
+                Err(_) => (self.at, self.asked) = (seen.now + RETRY_DELAY, false),
+            }
+        }
+        if self.asked {
+            return Wait::for_answers();
+        }
+        if seen.now < self.at {
+            orders.blocked.push(NotYet::Pause);
+            return Wait::until(self.at);
+        }
+        self.asked = true;
+        orders.give(0, Command::RestartRollout(self.app));
+        Wait::for_answers()
+    }
+
+    fn boxed_clone(&self) -> Box<dyn Actor> {
+        Box::new(self.clone())
+    }
+}

@@ -1,0 +1,178 @@
+//! Manual worker upgrades, either blue-green or canary, after the control-plane nodes have been replaced one at a time.
+
+use super::shell::{DELETE_EMPTYDIR_DATA, FORCE};
+use crate::base::IntOrPercent;
+use crate::config::{Entry, Kind, Setting, Values};
+use crate::strategy::entry::{StrategyEntry, Target};
+use crate::strategy::machinery::parts::{
+    SCRIPT_LOOKS, blue_green, kubectl_drain_step, node_ready, replaced_masters, surge_first,
+};
+use crate::strategy::machinery::*;
+use crate::strategy::start::START;
+
+/// The `blue-green-manual` strategy: moves pods to a complete second node pool.
+pub static BLUE_GREEN_MANUAL: StrategyEntry = StrategyEntry {
+    entry: &MANUAL_ENTRY,
+    build: |values| Box::new(Run::new(manual_plan(values))),
+    target: Target::Needed,
+    hides_etcd: false,
+};
+
+/// The `canary-pool` strategy: replaces a few nodes and waits for a soak period before replacing the rest.
+pub static CANARY_POOL: StrategyEntry = StrategyEntry {
+    entry: &CANARY_ENTRY,
+    build: |values| Box::new(Run::new(canary_plan(values))),
+    target: Target::Needed,
+    hides_etcd: false,
+};
+
+static MANUAL_ENTRY: Entry = Entry {
+    name: "blue-green-manual",
+    about: "Manual blue-green upgrade: creates a second node pool, cordons all old nodes, drains them one at a time, \
+            and deletes them after a soak.",
+    details: "In a manual blue-green upgrade, control-plane nodes are replaced one at a time. A new (green) node pool \
+              of the same size is then created. When all its nodes are Ready, every old (blue) node is cordoned, so \
+              that no pod is evicted twice. Blue nodes are drained one at a time with `kubectl drain`, with no \
+              timeout unless `drain_timeout` is set. Every workload must then be Ready, and the blue nodes are \
+              deleted after the soak.\n\nA failed drain or health check triggers a rollback: the blue nodes are \
+              uncordoned, and the green nodes are cordoned, drained and deleted. `rollback_after` simulates an \
+              operator who rolls back during the soak; `cancel_after` does the same during the drains. rollproof \
+              simulates green nodes as new members of the same node pool.",
+    settings: &MANUAL_SETTINGS,
+    sources: &["Kubernetes documentation, \"Safely Drain a Node\""],
+};
+
+static CANARY_ENTRY: Entry = Entry {
+    name: "canary-pool",
+    about: "Canary upgrade: replaces a few nodes of each pool and waits for a soak, then replaces the rest, adding \
+            each new node first.",
+    details: "In a canary upgrade of node pools, control-plane nodes are replaced one at a time. Then, for each node \
+         pool, canary nodes are created and the same number of old nodes is cordoned and drained. Every workload \
+         must be Ready before and after the soak; otherwise the pool rolls back to its old nodes and the upgrade \
+         fails. The remaining nodes are replaced `max_surge` at a time, each after its replacement is Ready.",
+    settings: &CANARY_SETTINGS,
+    sources: &["the canary-pool strategy is rollproof's own, built from the steps of a surge upgrade"],
+};
+
+const OWN_CHOICE: &str =
+    "rollproof's choice: no tool sets a default for this step of a manual upgrade, so use the value from your runbook";
+const KUBECTL_SOURCE: &str = "kubectl pkg/cmd/drain/drain.go";
+
+static MANUAL_SETTINGS: [Setting; 8] = [
+    START,
+    setting(
+        "drain_timeout",
+        SPAN,
+        "\"0s\"",
+        "Maximum time to drain one node (kubectl drain --timeout). 0s waits indefinitely.",
+        KUBECTL_SOURCE,
+    ),
+    FORCE,
+    DELETE_EMPTYDIR_DATA,
+    setting(
+        "soak",
+        SPAN,
+        "\"1h\"",
+        "Time for which the drained old (blue) nodes are kept before they are deleted.",
+        OWN_CHOICE,
+    ),
+    setting(
+        "apps_timeout",
+        SPAN,
+        "\"10m\"",
+        "Maximum time for all workloads to become Ready after the last drain. The upgrade rolls back if this is \
+         exceeded.",
+        OWN_CHOICE,
+    ),
+    setting(
+        "rollback_after",
+        SPAN,
+        "\"0s\"",
+        "Simulates an operator rolling back the upgrade this long after the soak starts. 0s disables the rollback.",
+        OWN_CHOICE,
+    ),
+    setting(
+        "cancel_after",
+        SPAN,
+        "\"0s\"",
+        "Simulates an operator rolling back the upgrade this long after the first drain starts. 0s disables the \
+         rollback.",
+        OWN_CHOICE,
+    ),
+];
+
+static CANARY_SETTINGS: [Setting; 8] = [
+    START,
+    setting(
+        "canary",
+        Kind::IntOrPercent,
+        "1",
+        "Number of nodes in each node pool that are replaced first, as the canary. Percentages round up.",
+        OWN_CHOICE,
+    ),
+    setting("soak", SPAN, "\"30m\"", "Time for which the canary nodes run before the upgrade continues.", OWN_CHOICE),
+    setting(
+        "apps_timeout",
+        SPAN,
+        "\"10m\"",
+        "Maximum time for all workloads to become Ready, checked before and after the canary soak. The upgrade rolls \
+         back if this is exceeded.",
+        OWN_CHOICE,
+    ),
+    setting(
+        "max_surge",
+        Kind::IntOrPercent,
+        "1",
+        "Maximum number of extra nodes in a node pool while the non-canary nodes are replaced.",
+        OWN_CHOICE,
+    ),
+    setting(
+        "drain_timeout",
+        SPAN,
+        "\"15m\"",
+        "Maximum time to drain one node (kubectl drain --timeout). 0s waits indefinitely.",
+        OWN_CHOICE,
+    ),
+    FORCE,
+    DELETE_EMPTYDIR_DATA,
+];
+
+fn workloads_ready_check(values: &Values) -> Finish {
+    Finish::Gate(Gate::of(vec![Condition::Apps], SCRIPT_LOOKS).within(values.span("apps_timeout")))
+}
+
+fn manual_plan(values: &Values) -> Plan {
+    let ready = Gate::of(vec![Condition::ExtrasReady], SCRIPT_LOOKS).provisions();
+    let drain = kubectl_drain_step(values);
+    let soak = Finish::Soak { span: values.span("soak"), rollback_after: unless_zero(values, "rollback_after") };
+    let pools = Stage {
+        finish: vec![workloads_ready_check(values), soak, Finish::RetireOld],
+        rollback: Rollback { after: unless_zero(values, "cancel_after"), drain: parts::evicts() },
+        on_error: OnError { gate: Action::RollBack, drain: Action::RollBack, ..OnError::all(Action::StopRun) },
+        ..blue_green("pools", IntOrPercent::Percent(100), ready, vec![drain])
+    };
+    Plan::of(values.span("start"), vec![replaced_masters(Amount::count(1)), pools])
+}
+
+fn canary_plan(values: &Values) -> Plan {
+    let first = values.int_or_percent("canary");
+    let ready = Gate::of(vec![Condition::ExtrasReady], SCRIPT_LOOKS).provisions();
+    let drain = kubectl_drain_step(values);
+    let soak = Finish::Soak { span: values.span("soak"), rollback_after: None };
+    let canary = Stage {
+        select: Select::First(Amount::up(first)),
+        finish: vec![workloads_ready_check(values), soak, workloads_ready_check(values), Finish::RetireOld],
+        on_error: OnError { gate: Action::RollBack, drain: Action::RollBack, ..OnError::all(Action::StopRun) },
+        ..blue_green("canary", first, ready, vec![drain.clone()])
+    };
+    let surge = values.int_or_percent("max_surge");
+    let steps = vec![
+        surge_first(surge, node_ready(SCRIPT_LOOKS).provisions()),
+        Step::Cordon,
+        drain,
+        Step::Transition(Transition::Replace),
+        Step::Gate(node_ready(SCRIPT_LOOKS)),
+    ];
+    let rest = Stage::of("rest", Groups::Workers, steps).at_once(Amount::up(surge));
+    Plan::of(values.span("start"), vec![replaced_masters(Amount::count(1)), canary, rest])
+}

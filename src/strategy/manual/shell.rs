@@ -1,0 +1,108 @@
+//! Models commands run from an operator's shell, each of which has a startup delay before its first request or signal.
+
+use crate::base::{Span, Time};
+use crate::config::{Kind, Setting, Values};
+use crate::engine::Dist;
+use crate::strategy::actor::NotYet;
+use crate::strategy::drain::DrainSettings;
+use crate::strategy::turn::Turn;
+
+pub(crate) const COMMAND_TIME: Setting = Setting {
+    key: "command_time",
+    about: "Startup time of each shell command, such as kubectl, until it sends its first request or signal. Covers \
+            process start, loading the configuration, the TLS handshake and API discovery.",
+    kind: Kind::Dist,
+    default: "{ uniform = [\"40ms\", \"100ms\"] }",
+    unit: "",
+    source: "rollproof's estimate of a command's startup time: that of kubectl with a warm discovery cache (kubectl \
+         pkg/cmd, cli-runtime pkg/genericclioptions)",
+};
+
+pub(crate) const DRAIN_BY: Setting = Setting {
+    key: "drain_by",
+    about: "How a node is drained: `command` runs one `kubectl drain`, which evicts all pods in parallel; `requests` \
+            runs a script that evicts one pod at a time, with a separate command for each API request.",
+    kind: Kind::Choice(&["command", "requests"]),
+    default: "\"command\"",
+    unit: "",
+    source: "kubectl pkg/drain/drain.go, evictPods; a script can also call the Eviction API directly",
+};
+
+pub(crate) const RETRY_TIME: Setting = Setting {
+    key: "retry_time",
+    about: "Extra time that a drain script takes before each retry of a rejected eviction, in addition to its retry \
+            delay and `command_time`. Applies only with `drain_by = \"requests\"`.",
+    kind: Kind::Dist,
+    default: "\"0s\"",
+    unit: "",
+    source: "rollproof's choice: eviction retries take no extra time, assuming that the drain script does no other \
+             work between them",
+};
+
+pub(crate) const FORCE: Setting = Setting {
+    key: "force",
+    about: "Whether `kubectl drain` may remove pods that have no controller (--force). If false, draining a node with \
+            such pods fails before any pod is evicted.",
+    kind: Kind::Bool,
+    default: "false",
+    unit: "",
+    source: "kubectl pkg/cmd/drain/drain.go, --force; Kubernetes documentation, \"Upgrading Linux nodes\", does not \
+             use this flag",
+};
+
+pub(crate) const DELETE_EMPTYDIR_DATA: Setting = Setting {
+    key: "delete_emptydir_data",
+    about: "Whether `kubectl drain` may evict pods that use emptyDir volumes, losing that data \
+            (--delete-emptydir-data). If false, draining a node with such pods fails before any pod is evicted.",
+    kind: Kind::Bool,
+    default: "false",
+    unit: "",
+    source: "kubectl pkg/cmd/drain/drain.go, --delete-emptydir-data; Kubernetes documentation, \"Upgrading Linux \
+             nodes\", does not use this flag",
+};
+
+/// Returns the drain settings for the strategy's `kubectl drain` flags, or `None` if it does not run that command.
+/// Tools that call the drain library set every flag, and a script that sends evictions itself applies no filters.
+pub fn typed_drain(values: &Values) -> Option<DrainSettings> {
+    let has = |key| values.entry().settings.iter().any(|setting| setting.key == key);
+    let by_script = has(DRAIN_BY.key) && values.choice(DRAIN_BY.key) == "requests";
+    let typed = has(DELETE_EMPTYDIR_DATA.key) && !by_script && (!has("drain") || values.flag("drain"));
+    let (force, delete_emptydir_data) = (FORCE.key, DELETE_EMPTYDIR_DATA.key);
+    typed.then(|| DrainSettings {
+        force: values.flag(force),
+        delete_emptydir_data: values.flag(delete_emptydir_data),
+        ..DrainSettings::new()
+    })
+}
+
+/// Returns `time` if a script performs the drain (`drain_by = "requests"`), and zero for `kubectl drain`.
+pub(crate) fn delay_if_scripted(drain_by: &str, time: Dist) -> Dist {
+    if drain_by == "requests" { time } else { Dist::Fixed(Span::ZERO) }
+}
+
+/// The startup delay of a shell command. Holds the time of its first request while the command is starting.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct CommandStartup(Option<Time>);
+
+impl CommandStartup {
+    /// Whether the command's startup delay has passed. The first call starts the delay; after returning true, the next
+    /// call starts a new one.
+    pub(crate) fn has_elapsed(&mut self, time: Dist, turn: &mut Turn<'_, '_>) -> bool {
+        let now = turn.now();
+        let at = *self.0.get_or_insert_with(|| now + turn.command_time(time));
+        let through = now >= at;
+        if through {
+            self.0 = None;
+        }
+        through
+    }
+
+    /// Registers a wake-up for the end of the startup delay. Returns whether a command is starting.
+    pub(crate) fn register_wakeup(self, turn: &mut Turn<'_, '_>) -> bool {
+        if let Some(at) = self.0 {
+            turn.until(at);
+            turn.blocked(NotYet::Pause);
+        }
+        self.0.is_some()
+    }
+}

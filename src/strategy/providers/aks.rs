@@ -1,0 +1,262 @@
+//! Azure Kubernetes Service node pool upgrades: rolling (with buffer nodes) and blue-green.
+
+use crate::base::{IntOrPercent, Span, Version};
+use crate::config::{Entry, Kind, Setting, Values};
+use crate::strategy::drain::DrainSettings;
+use crate::strategy::entry::{StrategyEntry, Target};
+use crate::strategy::machinery::parts::{WATCHES, blue_green, drain_within, managed_control_plane, node_ready};
+use crate::strategy::machinery::*;
+use crate::strategy::start::START;
+use crate::world::messages::fact::StepPhase;
+
+/// The `aks-rolling` strategy: AKS's default node pool upgrade.
+pub static AKS_ROLLING: StrategyEntry = StrategyEntry {
+    entry: &ROLLING_ENTRY,
+    build: |values| Box::new(Run::new(rolling_plan(values))),
+    target: Target::Needed,
+    hides_etcd: true,
+};
+
+/// The `aks-blue-green` strategy, a preview feature of AKS.
+pub static AKS_BLUE_GREEN: StrategyEntry = StrategyEntry {
+    entry: &BLUE_GREEN_ENTRY,
+    build: |values| Box::new(Run::new(blue_green_plan(values))),
+    target: Target::Needed,
+    hides_etcd: true,
+};
+
+static ROLLING_ENTRY: Entry = Entry {
+    name: "aks-rolling",
+    about: "AKS rolling upgrade: adds buffer (surge) nodes, then drains and reimages the old nodes in place.",
+    details: "AKS rejects a rolling upgrade if any PodDisruptionBudget (PDB) has maxUnavailable = 0, unless \
+         `force_upgrade` is set. Otherwise it upgrades the managed control plane, then all node pools in \
+         parallel.\n\nEach pool first gets `max_surge` buffer nodes at the new version. If the cloud lacks capacity \
+         for all of them, the upgrade fails immediately; for nodes of Kubernetes 1.35 and later it fails only if not \
+         even one can be added. AKS then takes the same number of old nodes at a time: it cordons and drains them, \
+         waits for the soak time, reimages them under the same names and uncordons them. Reimaged nodes receive the \
+         pods of the next nodes, so a pod may be evicted twice. Finally the buffer nodes are cordoned, drained and \
+         deleted.\n\nIf a drain times out, `undrainable_node_behavior` applies: Schedule stops the upgrade; Cordon \
+         leaves the node cordoned, keeps a buffer node in its place and continues. Nodes that the cluster autoscaler \
+         deletes during the upgrade are skipped.",
+    settings: &ROLLING_SETTINGS,
+    sources: ROLLING_SOURCES,
+};
+
+static BLUE_GREEN_ENTRY: Entry = Entry {
+    name: "aks-blue-green",
+    about: "AKS blue-green upgrade: doubles each node pool and drains the old nodes in batches. You can roll back \
+            until the final soak ends.",
+    details: "AKS rejects a blue-green upgrade if any PodDisruptionBudget has maxUnavailable = 0. Otherwise it \
+              upgrades the managed control plane, then all node pools in parallel.\n\nIn each pool, the old (blue) \
+              nodes are cordoned before the same number of new (green) nodes is added, so new pods stay Pending until \
+              green nodes are Ready. Blue nodes are drained in batches, with a soak after each batch, and are deleted \
+              after the final soak. A drain that times out fails the upgrade.\n\n`rollback_after` simulates an \
+              operator who aborts and rolls back during the final soak; `cancel_after` does the same during the \
+              drains. A rollback uncordons the blue nodes, then cordons, drains and deletes the green nodes. \
+              rollproof simulates green nodes as new members of the same node pool.",
+    settings: &BLUE_GREEN_SETTINGS,
+    sources: &[BLUE_GREEN_DOC, PDB_CHECK_SOURCE],
+};
+
+const ROLLING_SOURCES: &[&str] = &[
+    ROLLING_DOC,
+    "AKS documentation, upgrade-conceptual, upgrade-options",
+    "Azure/AKS issues 4818 (no capacity for surge nodes), 5340 (cluster autoscaler during an upgrade)",
+    PDB_CHECK_SOURCE,
+];
+/// Citation for the PodDisruptionBudget check that rejects an upgrade before it starts.
+const PDB_CHECK_SOURCE: &str = "AKS troubleshooting, \"UnsatisfiablePDB\"";
+/// From this version on, AKS falls back to a single buffer node if it lacks capacity for more. Source: AKS
+/// documentation, upgrade-aks-node-pools-rolling, "Customize node surge".
+const SURGE_FALLBACK_SINCE: Version = Version::new(1, 35, 0);
+const ROLLING_DOC: &str = "AKS documentation, upgrade-aks-node-pools-rolling";
+const BLUE_GREEN_DOC: &str = "AKS documentation, blue-green-node-pool-upgrade";
+
+static ROLLING_SETTINGS: [Setting; 9] = SHARED_ROLLING_SETTINGS;
+/// Settings of a rolling upgrade, shared with `aks-auto-upgrade`.
+pub(in crate::strategy) const SHARED_ROLLING_SETTINGS: [Setting; 9] = [
+    START,
+    setting(
+        "max_surge",
+        Kind::IntOrPercent,
+        "1",
+        "Number of buffer nodes added to a node pool, and of nodes drained at a time (--max-surge). Use 0 only \
+         together with `max_unavailable`. Newer AKS API versions show \"10%\".",
+        ROLLING_DOC,
+    ),
+    setting(
+        "max_unavailable",
+        Kind::IntOrPercent,
+        "0",
+        "Number of nodes drained and reimaged at a time when `max_surge` is 0 (--max-unavailable). Percentages round \
+         up.",
+        ROLLING_DOC,
+    ),
+    setting(
+        "drain_timeout",
+        Kind::Duration { min: Span::mins(5), max: Span::mins(24 * 60) },
+        "\"30m\"",
+        "Maximum time to drain one node (--drain-timeout).",
+        ROLLING_DOC,
+    ),
+    setting(
+        "node_soak_duration",
+        Kind::Duration { min: Span::ZERO, max: Span::mins(30) },
+        "\"0s\"",
+        "Time to wait after draining a node before reimaging it (--node-soak-duration).",
+        ROLLING_DOC,
+    ),
+    setting(
+        "undrainable_node_behavior",
+        Kind::Choice(&["Schedule", "Cordon"]),
+        "\"Schedule\"",
+        "Action when a node cannot be drained (--undrainable-node-behavior): Schedule stops the upgrade; Cordon \
+         leaves the node cordoned and continues.",
+        "AKS documentation, upgrade-options",
+    ),
+    setting(
+        "max_blocked_nodes",
+        Kind::IntOrPercent,
+        "0",
+        "Maximum number of undrainable nodes that may be left cordoned when `undrainable_node_behavior` is Cordon \
+         (--max-blocked-nodes). 0 uses the value of `max_surge`.",
+        "AKS documentation, upgrade-options",
+    ),
+    setting(
+        "force_upgrade",
+        Kind::Bool,
+        "false",
+        "Whether force upgrade is enabled, so that drains bypass PodDisruptionBudgets.",
+        "AKS documentation, upgrade-options",
+    ),
+    setting(
+        "node_timeout",
+        SPAN,
+        "\"0s\"",
+        "Maximum time for a buffer node to become Ready before the upgrade fails. 0s waits indefinitely.",
+        "rollproof's choice: there is no time limit for a new node to become Ready, because AKS documents none",
+    ),
+];
+
+static BLUE_GREEN_SETTINGS: [Setting; 7] = [
+    START,
+    setting(
+        "drain_batch_size",
+        Kind::IntOrPercent,
+        "\"10%\"",
+        "Number of old (blue) nodes drained in each batch (--drain-batch-size). Percentages round up.",
+        BLUE_GREEN_DOC,
+    ),
+    setting(
+        "drain_timeout",
+        Kind::Duration { min: Span::mins(1), max: Span::mins(1440) },
+        "\"30m\"",
+        "Maximum time to drain one node before the upgrade fails.",
+        BLUE_GREEN_DOC,
+    ),
+    setting(
+        "batch_soak_duration",
+        Kind::Duration { min: Span::ZERO, max: Span::mins(1440) },
+        "\"15m\"",
+        "Time to wait after draining each batch of nodes (--batch-soak-duration).",
+        BLUE_GREEN_DOC,
+    ),
+    setting(
+        "final_soak_duration",
+        Kind::Duration { min: Span::ZERO, max: Span::mins(10_080) },
+        "\"1h\"",
+        "Time to wait after the last batch before deleting the old (blue) nodes (--final-soak-duration).",
+        BLUE_GREEN_DOC,
+    ),
+    setting(
+        "rollback_after",
+        SPAN,
+        "\"0s\"",
+        "Simulates an operator rolling back the upgrade this long after the final soak starts. 0s disables the \
+         rollback.",
+        "rollproof's choice: the operator does not roll back the upgrade unless the scenario schedules it",
+    ),
+    setting(
+        "cancel_after",
+        SPAN,
+        "\"0s\"",
+        "Simulates an operator aborting and rolling back the upgrade this long after the first drain starts. 0s \
+         disables the rollback.",
+        "rollproof's choice: the operator does not roll back the upgrade unless the scenario schedules it",
+    ),
+];
+
+/// Builds the plan for a rolling upgrade. Its last stage upgrades the node pools.
+pub(in crate::strategy) fn rolling_plan(values: &Values) -> Plan {
+    let (surge, unavailable) = (values.int_or_percent("max_surge"), values.int_or_percent("max_unavailable"));
+    let buffers = !is_zero(surge);
+    let most = if buffers { Amount::up(surge) } else { Amount::up(unavailable) };
+    let ready = node_ready(WATCHES);
+    let timeout = Some(values.span("drain_timeout"));
+    let how = DrainSettings { timeout, past_budgets: values.flag("force_upgrade"), ..DrainSettings::new() };
+    let drain = Step::Drain(Drain { how, on_deadline: OnDeadline::Fail });
+    let steps = vec![
+        Step::Cordon,
+        drain.clone(),
+        Step::Wait(StepPhase::Soak, values.span("node_soak_duration")),
+        Step::Transition(Transition::Reimage),
+        Step::Gate(ready),
+        Step::Uncordon,
+    ];
+    let until = Gate::of(vec![Condition::ExtrasReady], WATCHES).within(values.span("node_timeout")).provisions();
+    let blocked = values.int_or_percent("max_blocked_nodes");
+    let blocked = match values.choice("undrainable_node_behavior") {
+        "Cordon" if is_zero(blocked) => Action::Quarantine(most),
+        "Cordon" => Action::Quarantine(Amount::up(blocked)),
+        _ => Action::StopRun,
+    };
+    let leaves = vec![Step::Cordon, drain, Step::Transition(Transition::Retire)];
+    let pools = Stage {
+        surge: buffers.then_some(Surge { by: SurgeBy::UpTo(most), until }),
+        scarce: Scarce::OneFrom(SURGE_FALLBACK_SINCE),
+        together: true,
+        skips_gone: true,
+        finish: if buffers { vec![Finish::RemoveExtras(leaves)] } else { Vec::new() },
+        on_error: OnError { drain: blocked, api: Action::Retry(Span::secs(10)), ..OnError::all(Action::StopRun) },
+        ..Stage::of("node pools", Groups::Workers, steps)
+    };
+    let asks = !values.flag("force_upgrade");
+    Plan::of(values.span("start"), upgrade_stages(asks, pools.at_once(most)))
+}
+
+/// Returns the stages of an AKS upgrade: the PodDisruptionBudget check (if `asks`), the control plane, then `pools`.
+fn upgrade_stages(asks: bool, pools: Stage) -> Vec<Stage> {
+    let check = Gate::of(vec![Condition::BudgetsPermit], WATCHES);
+    let validation = Stage {
+        select: Select::All,
+        template: false,
+        before: Some(Gate { deadline: Some(Span::ZERO), ..check }),
+        ..Stage::of("validation", Groups::Masters, Vec::new())
+    };
+    let asked = asks.then_some(validation);
+    asked.into_iter().chain([managed_control_plane(), pools]).collect()
+}
+
+pub(in crate::strategy) fn blue_green_plan(values: &Values) -> Plan {
+    let soak = Finish::Soak {
+        span: values.span("final_soak_duration"),
+        rollback_after: unless_zero(values, "rollback_after"),
+    };
+    let ready = Gate::of(vec![Condition::ExtrasReady], WATCHES).provisions();
+    let drain = vec![drain_within(values.span("drain_timeout"))];
+    let pools = Stage {
+        pace: Pace::Batches {
+            size: Amount::up(values.int_or_percent("drain_batch_size")),
+            soak: values.span("batch_soak_duration"),
+        },
+        finish: vec![soak, Finish::RetireOld],
+        rollback: Rollback { after: unless_zero(values, "cancel_after"), drain: parts::evicts() },
+        on_error: OnError { api: Action::Retry(Span::secs(10)), ..OnError::all(Action::StopRun) },
+        scarce: Scarce::Fails,
+        marks_first: true,
+        together: true,
+        skips_gone: true,
+        ..blue_green("node pools", IntOrPercent::Percent(100), ready, drain)
+    };
+    Plan::of(values.span("start"), upgrade_stages(true, pools))
+}

@@ -1,0 +1,84 @@
+//! Azure Kubernetes Service upgrades triggered by an auto-upgrade channel during planned maintenance.
+
+use super::aks::{SHARED_ROLLING_SETTINGS, rolling_plan};
+use crate::base::Span;
+use crate::config::{Entry, Kind, Setting, Values};
+use crate::strategy::entry::{StrategyEntry, Target};
+use crate::strategy::machinery::*;
+
+/// The `aks-auto-upgrade` strategy.
+pub static AKS_AUTO_UPGRADE: StrategyEntry = StrategyEntry {
+    entry: &ENTRY,
+    build: |values| Box::new(Run::new(plan(values))),
+    target: Target::Needed,
+    hides_etcd: true,
+};
+
+static ENTRY: Entry = Entry {
+    name: "aks-auto-upgrade",
+    about: "AKS auto-upgrade channels: like aks-rolling, but upgrades one node pool at a time and starts in the \
+            maintenance window.",
+    details: "An AKS auto-upgrade starts unattended. The patch, stable and rapid channels upgrade the control plane \
+              and then each node pool in turn. They differ only in the version they select, which rollproof takes \
+              from the scenario. The node-image channel reimages only the nodes. If the maintenance window closes \
+              while a node pool is being upgraded, that pool is finished.",
+    settings: &SETTINGS,
+    sources: &[CHANNELS_DOC, MAINTENANCE_DOC, "AKS documentation, upgrade-aks-node-pools-rolling"],
+};
+
+const CHANNELS_DOC: &str = "AKS documentation, auto-upgrade-cluster";
+const MAINTENANCE_DOC: &str = "AKS documentation, planned-maintenance: aksManagedAutoUpgradeSchedule, best effort only";
+
+static SETTINGS: [Setting; 12] = settings();
+
+const fn settings() -> [Setting; 12] {
+    let [start, surge, unavailable, drain, soak, undrainable, blocked, force, node] = SHARED_ROLLING_SETTINGS;
+    const TIME_OF_DAY: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
+    [
+        start,
+        setting(
+            "channel",
+            Kind::Choice(&["patch", "stable", "rapid", "node-image"]),
+            "\"stable\"",
+            "AKS auto-upgrade channel: patch, stable and rapid upgrade the whole cluster; node-image updates only \
+             the node images.",
+            CHANNELS_DOC,
+        ),
+        setting(
+            "window_opens",
+            TIME_OF_DAY,
+            "\"0s\"",
+            "Time of day at which the maintenance window opens. The simulation starts at midnight.",
+            MAINTENANCE_DOC,
+        ),
+        setting(
+            "window_lasts",
+            TIME_OF_DAY,
+            "\"4h\"",
+            "Length of the daily maintenance window. 0s allows upgrades at any time.",
+            MAINTENANCE_DOC,
+        ),
+        surge,
+        unavailable,
+        drain,
+        soak,
+        undrainable,
+        blocked,
+        force,
+        node,
+    ]
+}
+
+pub(in crate::strategy) fn plan(values: &Values) -> Plan {
+    let mut plan = rolling_plan(values);
+    let one_by_one = |stage: Stage| Stage { together: false, ..stage };
+    plan.stages = match values.choice("channel") {
+        "node-image" => {
+            let pools = plan.stages.pop().into_iter();
+            pools.map(|pools| Stage { select: Select::All, ..one_by_one(pools) }).collect()
+        }
+        _ => plan.stages.into_iter().map(one_by_one).collect(),
+    };
+    plan.window = daily_window(values, "window_opens", "window_lasts", true);
+    plan
+}

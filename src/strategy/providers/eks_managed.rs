@@ -1,0 +1,170 @@
+//! Amazon EKS managed node group updates, which either add nodes first or terminate nodes first.
+
+use crate::base::Span;
+use crate::config::{Entry, Kind, Setting, Values};
+use crate::strategy::drain::DrainSettings;
+use crate::strategy::entry::{StrategyEntry, Target};
+use crate::strategy::machinery::parts::{FORCED, WATCHES, node_ready, reverting_control_plane};
+use crate::strategy::machinery::*;
+use crate::strategy::start::START;
+use crate::world::messages::fact::StepPhase;
+
+/// The `eks-managed` strategy: managed node groups with `updateStrategy: DEFAULT`.
+pub static EKS_MANAGED: StrategyEntry = StrategyEntry {
+    entry: &DEFAULT_ENTRY,
+    build: |values| Box::new(Run::new(plan(values, true))),
+    target: Target::Needed,
+    hides_etcd: true,
+};
+
+/// The `eks-managed-minimal` strategy: managed node groups with `updateStrategy: MINIMAL`.
+pub static EKS_MANAGED_MINIMAL: StrategyEntry = StrategyEntry {
+    entry: &MINIMAL_ENTRY,
+    build: |values| Box::new(Run::new(plan(values, false))),
+    target: Target::Needed,
+    hides_etcd: true,
+};
+
+/// Delay between the end of the control-plane update and the start of the node update, which must be requested
+/// separately. Estimate.
+pub(in crate::strategy) const NODE_UPDATE_DELAY: Span = Span::mins(1);
+
+static DEFAULT_ENTRY: Entry = Entry {
+    name: "eks-managed",
+    about: "EKS managed node groups: adds nodes, cordons all old nodes at once, then drains them. The update fails if \
+            a drain exceeds 15 minutes.",
+    details: "EKS upgrades the managed control plane first. It starts a new API server for each old one and removes \
+              the old one when the new one is healthy. If a new API server is not healthy in time, EKS reverts to the \
+              old version in the same way and the update fails. The API stays available throughout.\n\n\
+              Node groups are then updated one at a time. A group grows by twice its number of zones, or by \
+              `max_unavailable` if that is larger. Every new node must become Ready, with at least one in each zone. \
+              All old nodes are then cordoned and labelled for exclusion from load balancers. EKS drains \
+              `max_unavailable` randomly chosen nodes at a time. If pods remain after `eviction_limit`, the update \
+              fails, or they are deleted if `force` is set. EKS waits a minute for load balancers to deregister the \
+              node, then terminates it, and the group launches another. The guide mentions no wait for that node, so \
+              rollproof drains the next one at once.\n\n\
+              Finally the group scales back to its original size, one node at a time, starting with the oldest launch \
+              template in the zone with the most nodes (see the group's `scale_in`). Each of these nodes is excluded \
+              from load balancers, drained for at most 15 minutes, and terminated even if PodDisruptionBudgets still \
+              block evictions. Zone rebalancing may also remove a node, after draining it in the same way. Nodes are \
+              not rolled back after a failed update.",
+    settings: &SETTINGS,
+    sources: SOURCES,
+};
+
+static MINIMAL_ENTRY: Entry = Entry {
+    name: "eks-managed-minimal",
+    about: "EKS managed node groups with updateStrategy MINIMAL: terminates old nodes before launching replacements, \
+            and adds no extra nodes.",
+    details: "The MINIMAL update strategy of EKS managed node groups works like eks-managed, but the node group does \
+              not grow. EKS cordons, drains and terminates `max_unavailable` nodes at a time, and the group launches \
+              their replacements. rollproof does not wait for a replacement to become Ready before draining the next \
+              node, because the EKS API reference does not guarantee that EKS does.",
+    settings: &SETTINGS,
+    sources: SOURCES,
+};
+
+const SOURCES: &[&str] = &[
+    "EKS user guide, \"Understand each phase of node updates\"",
+    "EKS user guide, \"Simplify node lifecycle with managed node groups\"",
+    "EKS API reference, NodegroupUpdateConfig",
+    "EKS user guide, \"Update existing cluster to new Kubernetes version\"",
+    "focaaby/ironman-eks-example, docs/example/ch11: audit log showing that a node is labelled before its node group \
+     terminates it",
+];
+const API_DOC: &str = "EKS API reference, NodegroupUpdateConfig";
+const USER_GUIDE: &str = "EKS user guide, \"Understand each phase of node updates\"";
+
+pub(in crate::strategy) const CONTROL_PLANE_TIMEOUT: Setting = setting(
+    "control_plane_timeout",
+    SPAN,
+    "\"20m\"",
+    "Maximum time for a new API server to become healthy before EKS reverts the control plane to the old version.",
+    "rollproof's estimate of how long EKS waits for a new API server: the EKS user guide, \"Update existing \
+     cluster\", describes the health check but gives no timeout",
+);
+
+static SETTINGS: [Setting; 7] = [
+    START,
+    setting(
+        "max_unavailable",
+        Kind::IntOrPercent,
+        "1",
+        "Number of nodes in a node group drained at a time (maxUnavailable or maxUnavailablePercentage). EKS allows \
+         from 1 to 100.",
+        API_DOC,
+    ),
+    setting(
+        "force",
+        Kind::Bool,
+        "false",
+        "Whether EKS deletes pods that a PodDisruptionBudget prevents it from evicting, instead of failing the \
+         update (--force).",
+        USER_GUIDE,
+    ),
+    CONTROL_PLANE_TIMEOUT,
+    setting(
+        "eviction_limit",
+        SPAN,
+        "\"15m\"",
+        "Maximum time to evict all pods from one node. Not configurable in EKS.",
+        USER_GUIDE,
+    ),
+    setting(
+        "post_drain_wait",
+        SPAN,
+        "\"60s\"",
+        "Time to wait after a drain for load balancers to deregister the node. Not configurable in EKS.",
+        USER_GUIDE,
+    ),
+    setting(
+        "node_timeout",
+        SPAN,
+        "\"15m\"",
+        "Maximum time for new nodes to become Ready before the update fails with NodeCreationFailure.",
+        "rollproof's estimate of how long EKS waits for new nodes: the EKS user guide describes NodeCreationFailure \
+         but gives no timeout",
+    ),
+];
+
+pub(in crate::strategy) fn plan(values: &Values, grows: bool) -> Plan {
+    let most = Amount::up(values.int_or_percent("max_unavailable"));
+    let limit = values.span("eviction_limit");
+    let how = DrainSettings { timeout: Some(limit), ..DrainSettings::new() };
+    let on_deadline = if values.flag("force") { OnDeadline::Force(FORCED) } else { OnDeadline::Fail };
+    let drain = Step::Drain(Drain { how, on_deadline });
+    let settle = Step::Wait(StepPhase::Detaching, values.span("post_drain_wait"));
+    let mut steps = vec![drain, settle, Step::Transition(Transition::Terminate)];
+    if !grows {
+        steps.splice(0..0, [Step::Cordon, Step::Exclude]);
+    }
+    let group = Stage {
+        delay: NODE_UPDATE_DELAY,
+        order: Order::Random,
+        skips_gone: true,
+        ..Stage::of("node groups", Groups::Workers, steps)
+    };
+    let mut group = group.at_once(most);
+    if grows {
+        group.surge = Some(Surge {
+            by: SurgeBy::PerZone { each: 2, least: most },
+            until: Gate::of(vec![Condition::ExtrasInEachZone], WATCHES)
+                .within(values.span("node_timeout"))
+                .provisions(),
+        });
+        group.premark = Premark::CordonAndExclude;
+        let leaves = Step::Drain(Drain { how, on_deadline: OnDeadline::GoOn });
+        group.finish = vec![
+            Finish::Gate(Gate::of(vec![Condition::GroupReady], WATCHES).within(values.span("node_timeout"))),
+            Finish::ShrinkGroup(vec![Step::Exclude, Step::Cordon, leaves, Step::Transition(Transition::Retire)]),
+        ];
+    } else {
+        group.finish = vec![Finish::Gate(group_ready_check(values))];
+    }
+    group.on_error.api = Action::Retry(Span::secs(10));
+    Plan::of(values.span("start"), vec![reverting_control_plane(values.span("control_plane_timeout")), group])
+}
+
+fn group_ready_check(values: &Values) -> Gate {
+    Gate { conditions: vec![Condition::GroupReady], ..node_ready(WATCHES).within(values.span("node_timeout")) }
+}

@@ -1,0 +1,89 @@
+//! eksctl upgrades: create a new node group for each old one, then drain and delete the old one.
+
+use super::eks_managed::CONTROL_PLANE_TIMEOUT;
+use crate::base::{IntOrPercent, Span};
+use crate::config::{Entry, Kind, Setting, Values};
+use crate::strategy::drain::DrainSettings;
+use crate::strategy::entry::{StrategyEntry, Target};
+use crate::strategy::machinery::parts::{SCRIPT_LOOKS, blue_green, reverting_control_plane};
+use crate::strategy::machinery::*;
+use crate::strategy::start::START;
+
+/// The `eksctl` strategy.
+pub static EKSCTL: StrategyEntry = StrategyEntry {
+    entry: &ENTRY,
+    build: |values| Box::new(build_actor(values)),
+    target: Target::Needed,
+    hides_etcd: true,
+};
+
+static ENTRY: Entry = Entry {
+    name: "eksctl",
+    about: "eksctl with unmanaged node groups: creates a new group, then cordons, drains and deletes the old one.",
+    details: "`eksctl upgrade cluster` upgrades the managed control plane, as in eks-managed. Then, for each node \
+              group, `eksctl create nodegroup` creates the same number of new nodes and waits until they are Ready, \
+              and `eksctl delete nodegroup` cordons all old nodes, drains them and deletes their group. If a drain \
+              times out, the command fails and the old nodes stay cordoned.\n\n\
+              The new nodes belong to the same node pool, but zone rebalancing does not weigh the two groups against \
+              each other. For managed node groups, which EKS upgrades itself, see eks-managed.",
+    settings: &SETTINGS,
+    sources: &["EKS user guide, eksctl, \"Unmanaged nodegroups\"", DRAIN_SOURCE, FLAGS_SOURCE],
+};
+
+const DRAIN_SOURCE: &str = "eksctl-io/eksctl pkg/drain/nodegroup.go";
+const FLAGS_SOURCE: &str = "eksctl-io/eksctl pkg/ctl/delete/nodegroup.go";
+/// Interval between retries of a blocked eviction. Source: eksctl-io/eksctl pkg/ctl/delete/nodegroup.go,
+/// --pod-eviction-wait-period.
+const EVICTION_RETRY: Span = Span::secs(10);
+
+static SETTINGS: [Setting; 6] = [
+    START,
+    CONTROL_PLANE_TIMEOUT,
+    count("parallel", (1, 25), "1", "nodes", "Number of nodes drained at a time (--parallel).", FLAGS_SOURCE),
+    setting(
+        "drain_timeout",
+        SPAN,
+        "\"25m\"",
+        "Maximum time to drain a whole node group before the command fails (--timeout).",
+        DRAIN_SOURCE,
+    ),
+    setting(
+        "max_grace_period",
+        SPAN,
+        "\"10m\"",
+        "Upper limit on the termination grace period of drained pods (--max-grace-period).",
+        FLAGS_SOURCE,
+    ),
+    setting(
+        "disable_eviction",
+        Kind::Bool,
+        "false",
+        "Whether pods are deleted instead of evicted, which bypasses PodDisruptionBudgets (--disable-eviction).",
+        FLAGS_SOURCE,
+    ),
+];
+
+pub(in crate::strategy) fn build_actor(values: &Values) -> Run {
+    Run::new(plan(values)).sharing_drain_timeout()
+}
+
+fn plan(values: &Values) -> Plan {
+    let how = DrainSettings {
+        retry: EVICTION_RETRY,
+        timeout: Some(values.span("drain_timeout")),
+        grace_max: Some(values.span("max_grace_period")),
+        past_budgets: values.flag("disable_eviction"),
+        ..DrainSettings::new()
+    };
+    let drain = Step::Drain(Drain { how, on_deadline: OnDeadline::Fail });
+    let ready = Gate::of(vec![Condition::ExtrasReady], SCRIPT_LOOKS).provisions();
+    let groups = Stage {
+        // eksctl lists the nodes again after each round of drains.
+        skips_gone: true,
+        finish: vec![Finish::RetireOld],
+        ..blue_green("node groups", IntOrPercent::Percent(100), ready, vec![drain])
+    };
+    let parallel = Amount::count(u32::try_from(values.count("parallel")).unwrap_or(u32::MAX));
+    let masters = reverting_control_plane(values.span("control_plane_timeout").max(Span::secs(1)));
+    Plan::of(values.span("start"), vec![masters, groups.at_once(parallel)])
+}

@@ -1,0 +1,135 @@
+//! Gardener: machine-controller-manager's rolling update of worker pools.
+
+use crate::base::Span;
+use crate::config::{Entry, Kind, Setting, Values};
+use crate::strategy::drain::{Bypass, DrainSettings};
+use crate::strategy::entry::{StrategyEntry, Target};
+use crate::strategy::machinery::parts::{WATCHES, managed_control_plane, node_ready, surge_and, surge_first};
+use crate::strategy::machinery::*;
+use crate::strategy::start::START;
+
+/// The `gardener-mcm` strategy.
+pub static GARDENER_MCM: StrategyEntry = StrategyEntry {
+    entry: &ENTRY,
+    build: |values| Box::new(Run::new(plan(values))),
+    target: Target::Needed,
+    hides_etcd: true,
+};
+
+/// Interval between retries of a blocked eviction. Source: machine-controller-manager pkg/util/provider/drain/drain.go.
+const EVICTION_RETRY: Span = Span::secs(20);
+/// Timeout of a forced drain. Source: machine-controller-manager pkg/util/provider/drain/drain.go.
+const FORCED_DRAIN_TIMEOUT: Span = Span::mins(1);
+/// Delay before a failed reconcile is retried. Source: machine-controller-manager pkg/util/provider/machineutils,
+/// ShortRetry.
+const RECONCILE_RETRY: Span = Span::secs(5);
+
+/// Maximum delay before a node's agent applies a new configuration; each node has a different delay. Source:
+/// gardener/gardener pkg/apis/config/resourcemanager/v1alpha1/defaults.go, NodeAgentReconciliationDelay: MaxDelay.
+const MAX_AGENT_DELAY: Span = Span::mins(5);
+
+static ENTRY: Entry = Entry {
+    name: "gardener-mcm",
+    about: "Gardener: rolls all worker pools in parallel, adding new nodes first. Pods that are not evicted within two \
+            hours are force-deleted.",
+    details: "With Gardener, the control plane runs in another cluster, and its replicas are replaced one at a time. A \
+         patch upgrade replaces no nodes: each node's agent installs the new kubelet within five minutes.\n\nA minor \
+         version upgrade replaces all nodes, in all worker pools in parallel. Old nodes get a PreferNoSchedule \
+         taint. Up to `max_surge` new Machines are created first; one that is not Ready within \
+         `machine_creation_timeout` is replaced. An old node is then cordoned and drained, and rejected evictions \
+         are retried every 20 s. After `max_evict_retries` retries, or when `machine_drain_timeout` expires, the \
+         remaining pods are deleted with a grace period of 0, bypassing PodDisruptionBudgets. The drain does not \
+         wait for their preStop hooks, and up to Kubernetes 1.21 the hooks do not run.\n\nNot simulated: Gardener \
+         evicts pods with volumes one at a time; rollproof evicts them like any other pod.",
+    settings: &SETTINGS,
+    sources: &[
+        "gardener/machine-controller-manager pkg/util/provider/drain/drain.go",
+        "gardener/machine-controller-manager pkg/controller/deployment_rolling.go",
+        "gardener/machine-controller-manager pkg/util/provider/app/options/options.go",
+        "gardener/gardener pkg/component/nodemanagement/machinecontrollermanager/provider.go",
+        UPDATES_DOC,
+    ],
+};
+
+const UPDATES_DOC: &str = "gardener/gardener docs/usage/shoot-operations/shoot_updates.md";
+const OPTIONS_SOURCE: &str = "gardener/machine-controller-manager pkg/util/provider/app/options/options.go";
+const WORKER_API_DOC: &str = "Gardener API, Worker.maxSurge and maxUnavailable";
+
+static SETTINGS: [Setting; 6] = [
+    START,
+    setting(
+        "max_surge",
+        Kind::IntOrPercent,
+        "1",
+        "Maximum number of extra Machines in a worker pool during the rollout (maxSurge).",
+        WORKER_API_DOC,
+    ),
+    setting(
+        "max_unavailable",
+        Kind::IntOrPercent,
+        "0",
+        "Maximum number of Machines in a worker pool that may be unavailable during the rollout (maxUnavailable).",
+        WORKER_API_DOC,
+    ),
+    setting(
+        "machine_creation_timeout",
+        SPAN,
+        "\"20m\"",
+        "Maximum time for a new Machine to become Ready before it is replaced (machineCreationTimeout).",
+        OPTIONS_SOURCE,
+    ),
+    setting(
+        "machine_drain_timeout",
+        SPAN,
+        "\"2h\"",
+        "Maximum time to drain a node before its remaining pods are force-deleted (machineDrainTimeout).",
+        OPTIONS_SOURCE,
+    ),
+    count(
+        "max_evict_retries",
+        (1, 100_000),
+        "360",
+        "retries",
+        "Number of times a rejected eviction is retried, 20 s apart, before the pod is force-deleted \
+         (maxEvictRetries).",
+        OPTIONS_SOURCE,
+    ),
+];
+
+pub(in crate::strategy) fn plan(values: &Values) -> Plan {
+    let (surge, unavailable) = (values.int_or_percent("max_surge"), values.int_or_percent("max_unavailable"));
+    let ready = node_ready(WATCHES).within(values.span("machine_creation_timeout")).provisions();
+    let how = DrainSettings {
+        retry: EVICTION_RETRY,
+        timeout: Some(values.span("machine_drain_timeout")),
+        bypass: Some(Bypass::After(EVICTION_RETRY * values.count("max_evict_retries"))),
+        // machine-controller-manager's `deletePod` sets gracePeriodSeconds = 0.
+        forced_grace: Some(Span::ZERO),
+        ..DrainSettings::new()
+    };
+    let steps = vec![
+        surge_first(surge, ready.clone()),
+        Step::Cordon,
+        Step::Drain(Drain { how, on_deadline: OnDeadline::Force(FORCED_DRAIN_TIMEOUT) }),
+        Step::Transition(Transition::Replace),
+        Step::Gate(node_ready(WATCHES)),
+    ];
+    let pools = Stage {
+        select: Select::OlderMinor,
+        together: true,
+        skips_gone: true,
+        premark: Premark::SoftTaint,
+        pace: surge_and(surge, unavailable),
+        on_error: OnError::retries(RECONCILE_RETRY),
+        ..Stage::of("worker pools", Groups::Workers, steps)
+    };
+    let agents = vec![Step::Transition(Transition::Kubelet), Step::Gate(node_ready(WATCHES))];
+    let patches = Stage {
+        select: Select::OlderPatch,
+        skips_gone: true,
+        pace: Pace::Lock { capacity: u32::MAX, period: MAX_AGENT_DELAY, ttl: None },
+        on_error: OnError::retries(RECONCILE_RETRY),
+        ..Stage::of("kubelets", Groups::WorkersAsOne, agents)
+    };
+    Plan::of(values.span("start"), vec![managed_control_plane(), patches, pools])
+}

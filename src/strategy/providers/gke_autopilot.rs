@@ -1,0 +1,89 @@
+//! Google Kubernetes Engine in Autopilot mode: surge upgrades whose settings GKE chooses.
+
+use super::gke_surge::{DRAIN_LIMIT, LB_EXCLUSION_SOURCE, MAINTENANCE_DOC, error_policy};
+use crate::base::{IntOrPercent, Span};
+use crate::config::{Entry, Kind, Setting, Values};
+use crate::strategy::checks::annotations::HonoredAnnotations;
+use crate::strategy::drain::DrainSettings;
+use crate::strategy::entry::{StrategyEntry, Target};
+use crate::strategy::machinery::parts::{FORCED, WATCHES, managed_control_plane, node_ready, surge_and, surge_first};
+use crate::strategy::machinery::*;
+use crate::strategy::start::START;
+
+/// The `gke-autopilot` strategy.
+pub static GKE_AUTOPILOT: StrategyEntry = StrategyEntry {
+    entry: &ENTRY,
+    build: |values| Box::new(build_actor(values)),
+    target: Target::Needed,
+    hides_etcd: true,
+};
+
+static ENTRY: Entry = Entry {
+    name: "gke-autopilot",
+    about: "GKE Autopilot: surge-upgrades up to 20 nodes of a group at a time. Respects PodDisruptionBudgets for one \
+            hour and grace periods for ten minutes.",
+    details: "GKE Autopilot upgrades the managed control plane first, one replica at a time. It then upgrades one \
+              group of similar nodes at a time; rollproof treats each node pool as one group. For each old node, a \
+              new node is created and must become Ready. The old node is then cordoned, excluded from load balancers, \
+              drained and deleted.\n\nA pod's termination grace period is capped at ten minutes, or 25 seconds on \
+              Spot nodes. Pods that a PodDisruptionBudget still protects after one hour are deleted. GKE decides how \
+              many nodes to upgrade at a time, up to 20; rollproof uses `nodes_at_once`. Nothing is rolled back.",
+    settings: &SETTINGS,
+    sources: &[DOC, LB_EXCLUSION_SOURCE],
+};
+
+const DOC: &str = "GKE documentation, \"Autopilot cluster upgrades\"";
+/// Maximum termination grace period during an upgrade. Source: GKE documentation, "Autopilot cluster upgrades".
+const MAX_GRACE_PERIOD: Span = Span::mins(10);
+/// Maximum termination grace period on a Spot node. Source: GKE documentation, "Autopilot cluster upgrades".
+const MAX_SPOT_GRACE_PERIOD: Span = Span::secs(25);
+
+static SETTINGS: [Setting; 6] = [
+    START,
+    count(
+        "nodes_at_once",
+        (1, 20),
+        "20",
+        "nodes",
+        "Maximum number of nodes in a node group that GKE upgrades at a time.",
+        DOC,
+    ),
+    setting(
+        "spot",
+        Kind::Bool,
+        "false",
+        "Whether the nodes are Spot VMs, which caps each pod's termination grace period at 25 s.",
+        DOC,
+    ),
+    DRAIN_LIMIT,
+    window_opens("maintenance_window_start", MAINTENANCE_DOC),
+    window_lasts("maintenance_window_duration", MAINTENANCE_DOC),
+];
+
+pub(in crate::strategy) fn build_actor(values: &Values) -> Run {
+    let at_once = IntOrPercent::Int(u32::try_from(values.count("nodes_at_once")).unwrap_or(u32::MAX));
+    let ready = node_ready(WATCHES).provisions();
+    let how = DrainSettings {
+        timeout: Some(values.span("drain_limit")),
+        grace_max: Some(if values.flag("spot") { MAX_SPOT_GRACE_PERIOD } else { MAX_GRACE_PERIOD }),
+        ..DrainSettings::new()
+    };
+    let steps = vec![
+        surge_first(at_once, ready.clone()),
+        Step::Cordon,
+        Step::Exclude,
+        Step::Drain(Drain { how, on_deadline: OnDeadline::Force(FORCED) }),
+        Step::Transition(Transition::Replace),
+        Step::Gate(ready),
+    ];
+    let workers = Stage {
+        order: Order::Random,
+        pace: surge_and(at_once, IntOrPercent::Int(0)),
+        skips_gone: true,
+        on_error: error_policy(),
+        ..Stage::of("node groups", Groups::Workers, steps)
+    };
+    let window = daily_window(values, "maintenance_window_start", "maintenance_window_duration", false);
+    let plan = Plan { window, ..Plan::of(values.span("start"), vec![managed_control_plane(), workers]) };
+    Run::new(plan).honoring_annotations(HonoredAnnotations::Autopilot)
+}

@@ -1,0 +1,129 @@
+//! Google Kubernetes Engine: blue-green upgrades of node pools.
+
+use super::gke_surge::{DRAIN_LIMIT, LB_EXCLUSION_SOURCE, MAINTENANCE_DOC, error_policy};
+use crate::base::IntOrPercent;
+use crate::config::{Entry, Kind, Setting, Values};
+use crate::strategy::drain::DrainSettings;
+use crate::strategy::entry::{StrategyEntry, Target};
+use crate::strategy::machinery::parts::{WATCHES, blue_green, drain_then_force, managed_control_plane};
+use crate::strategy::machinery::*;
+use crate::strategy::start::START;
+
+/// The `gke-blue-green` strategy.
+pub static GKE_BLUE_GREEN: StrategyEntry = StrategyEntry {
+    entry: &ENTRY,
+    build: |values| Box::new(Run::new(plan(values))),
+    target: Target::Needed,
+    hides_etcd: true,
+};
+
+static ENTRY: Entry = Entry {
+    name: "gke-blue-green",
+    about: "GKE blue-green upgrade: doubles each node pool, drains the old nodes in batches, and keeps them for an \
+            hour so that you can roll back.",
+    details: "In a blue-green upgrade, GKE upgrades the managed control plane first, then one node pool at a time. It \
+         creates one new (green) node for each old (blue) node, waits until all are Ready, and cordons all blue \
+         nodes. Blue nodes are excluded from load balancers and drained in batches, with a soak after each batch. \
+         PodDisruptionBudgets (PDBs) are respected for at most one hour. After the node pool soak, the blue nodes \
+         are deleted. A node pool upgrade continues when the maintenance window closes.\n\n`rollback_after` \
+         simulates an operator who cancels and rolls back during the node pool soak; `cancel_after` does the same \
+         during the drains. A rollback uncordons the blue nodes, then cordons, drains and deletes the green nodes, \
+         ignoring PDBs unless `respect_pdb` is set. rollproof simulates green nodes as new members of the same node \
+         pool.",
+    settings: &SETTINGS,
+    sources: &[
+        "GKE documentation, \"Node upgrade strategies\", blue-green upgrades",
+        "GKE REST reference, BlueGreenSettings",
+        LB_EXCLUSION_SOURCE,
+    ],
+};
+
+const REST_API_DOC: &str = "GKE REST reference, BlueGreenSettings";
+
+static SETTINGS: [Setting; 11] = [
+    START,
+    setting(
+        "batch",
+        Kind::IntOrPercent,
+        "1",
+        "Number of old (blue) nodes drained in each batch (batchNodeCount or batchPercentage). 0 skips draining.",
+        REST_API_DOC,
+    ),
+    setting(
+        "batch_soak_duration",
+        SPAN,
+        "\"0s\"",
+        "Time to wait after draining each batch of nodes (batchSoakDuration).",
+        REST_API_DOC,
+    ),
+    setting(
+        "node_pool_soak_duration",
+        SPAN,
+        "\"1h\"",
+        "Time to wait after the last batch before deleting the old (blue) nodes (nodePoolSoakDuration). GKE allows \
+         up to 7 days.",
+        REST_API_DOC,
+    ),
+    DRAIN_LIMIT,
+    setting(
+        "node_timeout",
+        SPAN,
+        "\"0s\"",
+        "Maximum time for the new (green) nodes to become Ready before the upgrade fails. 0s waits indefinitely.",
+        "rollproof's choice: there is no time limit for new nodes to become Ready, because GKE documents none",
+    ),
+    setting(
+        "rollback_after",
+        SPAN,
+        "\"0s\"",
+        "Simulates an operator rolling back the upgrade this long after the node pool soak starts. 0s disables the \
+         rollback.",
+        "rollproof's choice: the operator does not roll back the upgrade unless the scenario schedules it",
+    ),
+    setting(
+        "cancel_after",
+        SPAN,
+        "\"0s\"",
+        "Simulates an operator cancelling and rolling back the upgrade this long after the first drain starts. 0s \
+         disables the rollback.",
+        "rollproof's choice: the operator does not roll back the upgrade unless the scenario schedules it",
+    ),
+    setting(
+        "respect_pdb",
+        Kind::Bool,
+        "false",
+        "Whether a rollback respects PodDisruptionBudgets while draining the new (green) nodes (--respect-pdb).",
+        "gcloud container node-pools rollback",
+    ),
+    window_opens("maintenance_window_start", MAINTENANCE_DOC),
+    window_lasts("maintenance_window_duration", MAINTENANCE_DOC),
+];
+
+pub(in crate::strategy) fn plan(values: &Values) -> Plan {
+    let ready = Gate::of(vec![Condition::ExtrasReady], WATCHES).within(values.span("node_timeout")).provisions();
+    let soak = values.span("node_pool_soak_duration");
+    let finish = Finish::Soak { span: soak, rollback_after: unless_zero(values, "rollback_after") };
+    let batch = values.int_or_percent("batch");
+    let drain = drain_then_force(values.span("drain_limit"));
+    // A batch size of 0 skips the drain: the blue nodes keep their pods during the soak and are deleted with them.
+    let (size, steps) = if is_zero(batch) {
+        (Amount::count(u32::MAX), Vec::new())
+    } else {
+        (Amount::up(batch), vec![Step::Exclude, drain.clone()])
+    };
+    let back = match drain {
+        Step::Drain(drain) if values.flag("respect_pdb") => drain,
+        _ => Drain { how: DrainSettings { past_budgets: true, ..DrainSettings::new() }, ..parts::evicts() },
+    };
+    let pools = Stage {
+        skips_gone: true,
+        pace: Pace::Batches { size, soak: values.span("batch_soak_duration") },
+        rollback: Rollback { after: unless_zero(values, "cancel_after"), drain: back },
+        order: Order::Random,
+        finish: vec![finish, Finish::RetireOld],
+        on_error: error_policy(),
+        ..blue_green("node pools", IntOrPercent::Percent(100), ready, steps)
+    };
+    let window = daily_window(values, "maintenance_window_start", "maintenance_window_duration", true);
+    Plan { window, ..Plan::of(values.span("start"), vec![managed_control_plane(), pools]) }
+}

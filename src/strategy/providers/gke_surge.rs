@@ -1,0 +1,118 @@
+//! Google Kubernetes Engine: surge upgrades of node pools.
+
+use crate::base::Span;
+use crate::config::{Entry, Kind, Setting, Values};
+use crate::strategy::entry::{StrategyEntry, Target};
+use crate::strategy::machinery::parts::{
+    WATCHES, drain_then_force, managed_control_plane, node_ready, surge_and, surge_first,
+};
+use crate::strategy::machinery::*;
+use crate::strategy::start::START;
+
+/// The `gke-surge` strategy.
+pub static GKE_SURGE: StrategyEntry = StrategyEntry {
+    entry: &ENTRY,
+    build: |values| Box::new(Run::new(plan(values))),
+    target: Target::Needed,
+    hides_etcd: true,
+};
+
+static ENTRY: Entry = Entry {
+    name: "gke-surge",
+    about: "GKE surge upgrade (GKE's default): adds new nodes, then drains old ones. Respects PodDisruptionBudgets for \
+            at most one hour per node.",
+    details: "In a surge upgrade, GKE upgrades the managed control plane first, one replica at a time in no defined \
+         order. In a zonal cluster, which has a single replica, the API is unavailable during this step.\n\nNode \
+         pools are then upgraded one at a time. Up to `max_surge` new nodes are created, each in the zone of the \
+         node it replaces, and must become Ready. Up to `max_surge` + `max_unavailable` old nodes at a time are \
+         cordoned, excluded from load balancers and drained, in no defined order. After `drain_limit`, the remaining \
+         pods are deleted regardless of PodDisruptionBudgets and the node is removed.\n\nWhen the maintenance window \
+         closes, nodes in progress are finished and the rest wait for the next window. Nothing is rolled back.",
+    settings: &SETTINGS,
+    sources: &[
+        "GKE documentation, \"Node upgrade strategies\"",
+        "GKE documentation, \"Standard cluster upgrades\"",
+        "GKE REST reference, UpgradeSettings",
+        LB_EXCLUSION_SOURCE,
+    ],
+};
+
+const DOC: &str = "GKE REST reference, UpgradeSettings";
+
+/// Citation for the label that removes a draining node from load balancers backed by network endpoint groups. Older
+/// load balancers, backed by instance groups, keep the node.
+pub(in crate::strategy) const LB_EXCLUSION_SOURCE: &str =
+    "kubernetes/ingress-gce pull 1615: load balancers exclude nodes labelled operation.gke.io/type=drain";
+
+/// Citation for GKE maintenance windows.
+pub(in crate::strategy) const MAINTENANCE_DOC: &str = "GKE documentation, \"Maintenance windows and exclusions\"";
+
+/// Delay before a failed operation is retried. Estimate: GKE does not document it.
+const RETRY_DELAY: Span = Span::secs(10);
+
+/// The `drain_limit` setting, shared by all GKE strategies.
+pub(in crate::strategy) const DRAIN_LIMIT: Setting = setting(
+    "drain_limit",
+    SPAN,
+    "\"1h\"",
+    "Maximum time for which a node drain respects PodDisruptionBudgets and termination grace periods. Not \
+     configurable in GKE.",
+    "GKE documentation, \"Node upgrade strategies\"",
+);
+
+static SETTINGS: [Setting; 7] = [
+    START,
+    setting(
+        "max_surge",
+        Kind::IntOrPercent,
+        "1",
+        "Maximum number of extra nodes in a node pool during the upgrade (maxSurge).",
+        DOC,
+    ),
+    setting(
+        "max_unavailable",
+        Kind::IntOrPercent,
+        "0",
+        "Maximum number of nodes in a node pool that may be removed before their replacements are Ready \
+         (maxUnavailable).",
+        DOC,
+    ),
+    DRAIN_LIMIT,
+    window_opens("maintenance_window_start", MAINTENANCE_DOC),
+    window_lasts("maintenance_window_duration", MAINTENANCE_DOC),
+    setting(
+        "node_timeout",
+        SPAN,
+        "\"0s\"",
+        "Maximum time for a new node to become Ready before the upgrade fails. 0s waits indefinitely.",
+        "rollproof's choice: there is no time limit for a new node to become Ready, because GKE documents none",
+    ),
+];
+
+/// Returns GKE's error policy: retry failed drains and API requests, and stop on any other error.
+pub(in crate::strategy) fn error_policy() -> OnError {
+    let again = Action::Retry(RETRY_DELAY);
+    OnError { api: again, drain: again, ..OnError::all(Action::StopRun) }
+}
+
+pub(in crate::strategy) fn plan(values: &Values) -> Plan {
+    let (surge, unavailable) = (values.int_or_percent("max_surge"), values.int_or_percent("max_unavailable"));
+    let ready = node_ready(WATCHES).within(values.span("node_timeout")).provisions();
+    let steps = vec![
+        surge_first(surge, ready.clone()),
+        Step::Cordon,
+        Step::Exclude,
+        drain_then_force(values.span("drain_limit")),
+        Step::Transition(Transition::Replace),
+        Step::Gate(ready),
+    ];
+    let workers = Stage {
+        skips_gone: true,
+        order: Order::Random,
+        pace: surge_and(surge, unavailable),
+        on_error: error_policy(),
+        ..Stage::of("node pools", Groups::Workers, steps)
+    };
+    let window = daily_window(values, "maintenance_window_start", "maintenance_window_duration", false);
+    Plan { window, ..Plan::of(values.span("start"), vec![managed_control_plane(), workers]) }
+}

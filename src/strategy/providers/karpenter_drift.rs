@@ -1,0 +1,173 @@
+//! Karpenter: nodes that have drifted from their NodePool are replaced within its disruption budget.
+
+use crate::base::Span;
+use crate::config::{Entry, Kind, Setting, Values};
+use crate::strategy::checks::annotations::HonoredAnnotations;
+use crate::strategy::drain::{Bypass, DrainSettings};
+use crate::strategy::entry::{StrategyEntry, Target};
+use crate::strategy::machinery::parts::{WATCHES, managed_control_plane, node_ready};
+use crate::strategy::machinery::*;
+use crate::strategy::start::START;
+
+/// The `karpenter-drift` strategy.
+pub static KARPENTER_DRIFT: StrategyEntry = StrategyEntry {
+    entry: &ENTRY,
+    build: |values| Box::new(build_actor(values)),
+    target: Target::Needed,
+    hides_etcd: true,
+};
+
+/// Interval between retries of a blocked eviction. Karpenter's backoff starts lower and is capped at this value.
+/// Source: karpenter pkg/controllers/node/termination/terminator/eviction.go, evictionQueueMaxDelay.
+const EVICTION_RETRY: Span = Span::secs(10);
+/// Minimum duration of a drain. Source: karpenter pkg/controllers/node/termination/controller.go, MinDrainTime.
+const MIN_DRAIN_TIME: Span = Span::secs(5);
+/// Interval between checks for drifted nodes. Source: karpenter pkg/controllers/disruption/controller.go,
+/// pollingPeriod.
+pub(in crate::strategy) const DRIFT_POLL_INTERVAL: Span = Span::secs(10);
+
+static ENTRY: Entry = Entry {
+    name: "karpenter-drift",
+    about: "Karpenter drift: replaces drifted nodes within the NodePool's disruption budget, launching each \
+            replacement first. Retries indefinitely.",
+    details: "Karpenter replaces drifted nodes after the managed control plane has been upgraded. All NodePools are \
+         processed in parallel, each within its own disruption budget. Nodes that are not Ready count against that \
+         budget. Empty nodes are replaced first, then the others in list order. Unless terminationGracePeriod is \
+         set, Karpenter skips a node for as long as a PodDisruptionBudget (PDB) blocks eviction of one of its pods, \
+         and continues with other nodes.\n\nKarpenter taints a node and launches its replacement. If the replacement \
+         is not initialized within `command_timeout`, Karpenter removes the taint, keeps the replacement and retries \
+         the node later. Otherwise the node is removed from load balancers and drained, critical pods last. The \
+         drain has no timeout unless terminationGracePeriod is set. In that case, a pod blocked by a PDB is deleted \
+         early enough for its own termination grace period to end with the node's.\n\nA node annotated \
+         karpenter.sh/do-not-disrupt is never replaced. A pod with that annotation has the effect of a blocking \
+         PDB.\n\nrollproof launches one replacement per node, whereas Karpenter computes the capacity that \
+         the pods need.",
+    settings: &SETTINGS,
+    sources: &[
+        "karpenter pkg/controllers/disruption/{controller,drift,queue}.go",
+        "karpenter pkg/controllers/disruption/types.go: NewCandidate; helpers.go: BuildDisruptionBudgetMapping",
+        "karpenter pkg/controllers/node/termination",
+        "karpenter pkg/apis/v1/nodepool.go",
+    ],
+};
+
+const BUDGET_SOURCE: &str = "karpenter pkg/apis/v1/nodepool.go, Budget";
+
+pub(in crate::strategy) const DISRUPTION_BUDGET: Setting = setting(
+    "budget",
+    Kind::IntOrPercent,
+    "\"10%\"",
+    "NodePool disruption budget: the maximum number of nodes disrupted at a time (disruption.budgets.nodes). \
+     Percentages round up. 0 blocks all node replacements.",
+    BUDGET_SOURCE,
+);
+pub(in crate::strategy) const COMMAND_TIMEOUT: Setting = setting(
+    "command_timeout",
+    SPAN,
+    "\"10m\"",
+    "Maximum time for a replacement node to initialize before Karpenter abandons the attempt. Karpenter allows at \
+     least 10 minutes, and more when there are thousands of candidate nodes.",
+    "karpenter pkg/controllers/disruption/queue.go",
+);
+
+static SETTINGS: [Setting; 7] = [
+    START,
+    DISRUPTION_BUDGET,
+    setting(
+        "scheduled_budget",
+        Kind::IntOrPercent,
+        "0",
+        "Maximum number of nodes disrupted at a time during the daily period set by `schedule` and `duration`.",
+        BUDGET_SOURCE,
+    ),
+    setting(
+        "schedule",
+        Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) },
+        "\"0s\"",
+        "Time of day (UTC) at which `scheduled_budget` becomes active. The simulation starts at midnight.",
+        BUDGET_SOURCE,
+    ),
+    setting(
+        "duration",
+        Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) },
+        "\"0s\"",
+        "How long `scheduled_budget` stays active each day. The smallest active disruption budget applies. 0s \
+         disables the scheduled budget.",
+        BUDGET_SOURCE,
+    ),
+    setting(
+        "termination_grace_period",
+        SPAN,
+        "\"0s\"",
+        "Maximum time from a node's deletion until its pods are removed regardless of PodDisruptionBudgets (NodePool \
+         terminationGracePeriod). 0s means unset: the drain waits indefinitely.",
+        "karpenter pkg/apis/v1/nodepool.go, TerminationGracePeriod",
+    ),
+    COMMAND_TIMEOUT,
+];
+
+/// Settings for replacing drifted nodes.
+pub(in crate::strategy) struct DriftSettings {
+    /// How many nodes of a NodePool may be disrupted at a time.
+    pub(in crate::strategy) pace: Pace,
+    /// The NodePool's `terminationGracePeriod`, if set.
+    pub(in crate::strategy) grace: Option<Span>,
+    /// Timeout for a replacement node to initialize.
+    pub(in crate::strategy) command_timeout: Span,
+}
+
+impl DriftSettings {
+    pub(in crate::strategy) fn honored_annotations(&self) -> HonoredAnnotations {
+        if self.grace.is_some() { HonoredAnnotations::BoundedDrift } else { HonoredAnnotations::Drift }
+    }
+}
+
+/// Returns the drain step of Karpenter's termination controller. `grace` is the NodePool's `terminationGracePeriod`,
+/// which bounds the drain.
+pub(in crate::strategy) fn termination_drain(grace: Option<Span>) -> Step {
+    let how = DrainSettings {
+        retry: EVICTION_RETRY,
+        timeout: grace,
+        look: WATCHES,
+        bypass: grace.map(|_| Bypass::GraceBeforeDeadline),
+        critical_last: true,
+        least: MIN_DRAIN_TIME,
+        ..DrainSettings::new()
+    };
+    Step::Drain(Drain { how, on_deadline: OnDeadline::Force(parts::FORCED) })
+}
+
+/// Returns the stage that replaces drifted nodes in all NodePools in parallel, each within its own disruption budget.
+pub(in crate::strategy) fn drift_stage(drift: &DriftSettings) -> Stage {
+    let ready = node_ready(WATCHES).within(drift.command_timeout).provisions();
+    let steps = vec![
+        Step::Cordon,
+        Step::Surge { most: Amount::count(u32::MAX), until: ready },
+        Step::Exclude,
+        Step::Deregister,
+        termination_drain(drift.grace),
+        Step::Transition(Transition::Replace),
+        Step::Gate(node_ready(WATCHES)),
+    ];
+    Stage {
+        together: true,
+        skips_gone: true,
+        admits: if drift.grace.is_some() { Admits::Any } else { Admits::Evictable(DRIFT_POLL_INTERVAL) },
+        order: Order::EmptyFirst,
+        pace: drift.pace,
+        on_error: OnError { provision: Action::PutBack, ..OnError::retries(DRIFT_POLL_INTERVAL) },
+        ..Stage::of("node pools", Groups::Workers, steps)
+    }
+}
+
+pub(in crate::strategy) fn build_actor(values: &Values) -> Run {
+    let scheduled = Amount::up(values.int_or_percent("scheduled_budget"));
+    let during = daily_window(values, "schedule", "duration", false).map(|window| (window, scheduled));
+    let drift = DriftSettings {
+        pace: Pace::Budget { most: Amount::up(values.int_or_percent("budget")), during },
+        grace: unless_zero(values, "termination_grace_period"),
+        command_timeout: values.span("command_timeout"),
+    };
+    let stages = vec![managed_control_plane(), drift_stage(&drift)];
+    Run::new(Plan::of(values.span("start"), stages)).honoring_annotations(drift.honored_annotations())
+}

@@ -1,0 +1,74 @@
+//! Karpenter expiration: deletes nodes that have reached their maximum age, ignoring NodePool disruption budgets.
+
+use super::karpenter_drift::{DRIFT_POLL_INTERVAL, termination_drain};
+use crate::config::{Entry, Kind, Setting, Values};
+use crate::strategy::checks::annotations::HonoredAnnotations;
+use crate::strategy::entry::{StrategyEntry, Target};
+use crate::strategy::machinery::parts::{WATCHES, managed_control_plane, node_ready};
+use crate::strategy::machinery::*;
+use crate::strategy::start::START;
+
+/// The `karpenter-expiration` strategy.
+pub static KARPENTER_EXPIRATION: StrategyEntry = StrategyEntry {
+    entry: &ENTRY,
+    build: |values| Box::new(build_actor(values)),
+    target: Target::Needed,
+    hides_etcd: true,
+};
+
+static ENTRY: Entry = Entry {
+    name: "karpenter-expiration",
+    about: "Karpenter expiration: deletes nodes older than expireAfter (720 h), ignoring NodePool disruption budgets. \
+            Nodes of the same age expire together.",
+    details: "Karpenter replaces nodes as they expire, after the managed control plane has been upgraded. Nodes that \
+              were launched together expire together. Each node is tainted and drained, critical pods last. The drain \
+              respects PodDisruptionBudgets (PDBs), but NodePool disruption budgets do not apply. Karpenter does not \
+              wait for a replacement node; it launches one for the pods that cannot be scheduled. Without \
+              terminationGracePeriod, a PDB that blocks an eviction keeps the node indefinitely.\n\nrollproof \
+              launches one replacement per node.",
+    settings: &SETTINGS,
+    sources: &[EXPIRATION_SOURCE, "karpenter pkg/controllers/node/termination"],
+};
+
+const EXPIRATION_SOURCE: &str = "karpenter pkg/controllers/nodeclaim/expiration/controller.go";
+
+static SETTINGS: [Setting; 3] = [
+    START,
+    setting(
+        "of_one_age",
+        Kind::IntOrPercent,
+        "\"100%\"",
+        "Number of nodes in a NodePool that were launched together and therefore expire together.",
+        "karpenter pkg/controllers/nodeclaim/expiration/controller.go: expiration depends only on the creation time",
+    ),
+    setting(
+        "termination_grace_period",
+        SPAN,
+        "\"0s\"",
+        "Maximum time from a node's deletion until its pods are removed regardless of PodDisruptionBudgets (NodePool \
+         terminationGracePeriod). 0s means unset: the drain waits indefinitely.",
+        "karpenter pkg/apis/v1/nodepool.go, TerminationGracePeriod",
+    ),
+];
+
+pub(in crate::strategy) fn build_actor(values: &Values) -> Run {
+    let launched = Gate::of(Vec::new(), WATCHES);
+    let steps = vec![
+        Step::Cordon,
+        Step::Surge { most: Amount::count(u32::MAX), until: launched },
+        Step::Exclude,
+        Step::Deregister,
+        termination_drain(unless_zero(values, "termination_grace_period")),
+        Step::Transition(Transition::Replace),
+        Step::Gate(node_ready(WATCHES)),
+    ];
+    let pools = Stage {
+        together: true,
+        skips_gone: true,
+        on_error: OnError::retries(DRIFT_POLL_INTERVAL),
+        ..Stage::of("node pools", Groups::Workers, steps)
+    };
+    let pools = pools.at_once(Amount::up(values.int_or_percent("of_one_age")));
+    Run::new(Plan::of(values.span("start"), vec![managed_control_plane(), pools]))
+        .honoring_annotations(HonoredAnnotations::Expiration)
+}

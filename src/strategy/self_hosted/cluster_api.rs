@@ -1,0 +1,205 @@
+//! Cluster API upgrades: the KubeadmControlPlane first, then the MachineDeployments.
+
+use crate::base::Span;
+use crate::config::{Entry, Kind, Setting, Values};
+use crate::strategy::drain::{DrainSettings, SkipWait};
+use crate::strategy::entry::{StrategyEntry, Target};
+use crate::strategy::machinery::parts::{WATCHES, node_ready, surge_and, surge_first};
+use crate::strategy::machinery::*;
+use crate::strategy::start::START;
+
+/// The `cluster-api` strategy.
+pub static CLUSTER_API: StrategyEntry = StrategyEntry {
+    entry: &ENTRY,
+    build: |values| Box::new(Run::new(plan(values))),
+    target: Target::Needed,
+    hides_etcd: false,
+};
+
+/// Interval between drain retries. Source: cluster-api core/reconcilers/machine/machine_controller.go,
+/// drainRetryInterval.
+const DRAIN_RETRY: Span = Span::secs(20);
+/// On an unreachable node, the drain stops waiting for a pod this long after its deletion. Source: cluster-api
+/// core/reconcilers/machine/machine_controller.go, drainNode.
+const UNREACHABLE_POD_WAIT: Span = Span::secs(1);
+/// Interval between preflight checks. Source: cluster-api controlplane/kubeadm, preflightFailedRequeueAfter.
+const PREFLIGHT_INTERVAL: Span = Span::secs(15);
+/// Delay before a failed reconcile is retried. Estimate: roughly the middle of controller-runtime's exponential
+/// backoff.
+const RECONCILE_RETRY: Span = Span::secs(10);
+
+/// Retry interval while removing an etcd member is unsafe. Source: cluster-api controlplane/kubeadm,
+/// deleteRequeueAfter.
+const MEMBER_REMOVAL_RETRY: Span = Span::secs(30);
+
+static ENTRY: Entry = Entry {
+    name: "cluster-api",
+    about: "Cluster API: replaces control-plane nodes one at a time after preflight checks, then rolls each \
+            MachineDeployment. Waits indefinitely by default.",
+    details: "Cluster API replaces control-plane nodes one at a time. With `control_plane_max_surge = 1`, a new \
+         control-plane node joins first, in the zone of the node it replaces. kubeadm adds its etcd member as a \
+         voter up to Kubernetes 1.28, and as a learner that is later promoted from 1.29. Preflight checks run every \
+         15 s, with no timeout, until every control-plane Machine, static pod and etcd member is healthy.\n\nOne old \
+         node is then removed. If it is the etcd leader, leadership moves to the newest node. The node is cordoned \
+         and drained, with retries every 20 s. Its etcd member is removed once the other members have a healthy \
+         majority without it (checked every 30 s, with no timeout), and only then is the Machine deleted. The number \
+         of healthy etcd voters therefore never drops below the control plane's replica count. With \
+         `control_plane_max_surge = 0`, the old node is removed first, so etcd has one voter fewer until the new \
+         node has joined.\n\nEach MachineDeployment then rolls like a Deployment: up to `max_surge` new Machines are \
+         created and must be Ready for `min_ready_seconds`, then an old one is cordoned and drained. Drains have no \
+         timeout unless `node_drain_timeout` is set; when it expires, the Machine is deleted with its remaining \
+         pods. A blocked upgrade waits; it is never aborted or rolled back.\n\nNot simulated: remediation by a \
+         MachineHealthCheck.",
+    settings: &SETTINGS,
+    sources: &[
+        "cluster-api core/reconcilers/machinedeployment, machine, machineset",
+        "cluster-api controlplane/kubeadm/reconcilers/kubeadmcontrolplane",
+    ],
+};
+
+const DEPLOYMENT_SOURCE: &str =
+    "cluster-api core/reconcilers/machinedeployment/machinedeployment_rollout_rollingupdate.go";
+const MACHINE_SOURCE: &str = "cluster-api core/reconcilers/machine/machine_controller.go";
+
+static SETTINGS: [Setting; 6] = [
+    START,
+    count(
+        "control_plane_max_surge",
+        (0, 1),
+        "1",
+        "nodes",
+        "Number of new control-plane nodes that join before an old one is removed (KubeadmControlPlane maxSurge). 0 \
+         requires at least three control-plane nodes.",
+        "cluster-api controlplane/kubeadm api, rollout.strategy.rollingUpdate.maxSurge",
+    ),
+    setting(
+        "max_surge",
+        Kind::IntOrPercent,
+        "1",
+        "Maximum number of extra Machines in a MachineDeployment during the rollout (maxSurge). Percentages round up.",
+        DEPLOYMENT_SOURCE,
+    ),
+    setting(
+        "max_unavailable",
+        Kind::IntOrPercent,
+        "0",
+        "Maximum number of Machines in a MachineDeployment that may be unavailable during the rollout \
+         (maxUnavailable). Percentages round down.",
+        DEPLOYMENT_SOURCE,
+    ),
+    setting(
+        "min_ready_seconds",
+        SPAN,
+        "\"0s\"",
+        "Time for which a new Machine must be Ready before it counts as available (minReadySeconds).",
+        DEPLOYMENT_SOURCE,
+    ),
+    setting(
+        "node_drain_timeout",
+        SPAN,
+        "\"0s\"",
+        "Maximum time to drain a node before its Machine is deleted with the remaining pods (nodeDrainTimeout). 0s \
+         waits indefinitely.",
+        MACHINE_SOURCE,
+    ),
+];
+
+pub(in crate::strategy) fn plan(values: &Values) -> Plan {
+    let timeout = unless_zero(values, "node_drain_timeout");
+    let skip_wait = Some(SkipWait { after: UNREACHABLE_POD_WAIT, unreachable: true });
+    let how = DrainSettings { retry: DRAIN_RETRY, look: DRAIN_RETRY, timeout, skip_wait, ..DrainSettings::new() };
+    let drain = Step::Drain(Drain { how, on_deadline: OnDeadline::GoOn });
+    let preflight = Gate::of(vec![Condition::ControlPlane], PREFLIGHT_INTERVAL);
+    let masters = control_plane_steps(values.count("control_plane_max_surge"), &preflight, &drain);
+    let (surge, unavailable) = (values.int_or_percent("max_surge"), values.int_or_percent("max_unavailable"));
+    let min_ready = values.span("min_ready_seconds");
+    // Approximate minReadySeconds with two successful checks that are `min_ready` apart.
+    let times = if min_ready.is_zero() { 1 } else { 2 };
+    let ready = Gate { times, again: min_ready, ..node_ready(WATCHES) };
+    let workers = vec![
+        surge_first(surge, ready.clone()),
+        Step::Cordon,
+        drain,
+        Step::Transition(Transition::Replace),
+        Step::Gate(ready),
+    ];
+    let on_error = OnError { quorum: Action::Retry(MEMBER_REMOVAL_RETRY), ..OnError::retries(RECONCILE_RETRY) };
+    let masters = Stage { on_error, ..Stage::of("control plane", Groups::Masters, masters) };
+    let workers = Stage {
+        skips_gone: true,
+        before: Some(preflight),
+        pace: surge_and(surge, unavailable),
+        on_error: OnError::retries(RECONCILE_RETRY),
+        ..Stage::of("machine deployments", Groups::Workers, workers)
+    };
+    Plan::of(values.span("start"), vec![masters, workers])
+}
+
+/// Returns the steps that replace one control-plane node. The new node joins before the old one leaves, or afterwards
+/// if `surge` is 0.
+fn control_plane_steps(surge: u64, preflight: &Gate, drain: &Step) -> Vec<Step> {
+    let joins = Step::Surge { most: Amount::count(1), until: node_ready(WATCHES) };
+    let others = Gate::of(vec![Condition::OtherMasters], PREFLIGHT_INTERVAL);
+    let leaves = vec![
+        Step::MoveLeader,
+        Step::Cordon,
+        drain.clone(),
+        Step::Gate(Gate::of(vec![Condition::MemberRemovable], MEMBER_REMOVAL_RETRY)),
+        Step::RemoveMember,
+        Step::Deregister,
+    ];
+    let ahead = if surge > 0 { vec![joins.clone(), Step::Gate(others)] } else { Vec::new() };
+    let behind = match surge {
+        0 => vec![Step::Transition(Transition::Retire), joins],
+        _ => vec![Step::Transition(Transition::Replace)],
+    };
+    let checked = || vec![Step::Gate(preflight.clone())];
+    [checked(), ahead, leaves, behind, checked()].concat()
+}
+
+/// Returns an error message if Cluster API's webhook would reject these settings for a cluster with `masters`
+/// control-plane nodes.
+pub fn refused(values: &Values, masters: u32) -> Option<String> {
+    let scales_in = values.count("control_plane_max_surge") == 0;
+    (scales_in && masters < SCALE_IN_MIN_REPLICAS).then(|| {
+        format!(
+            "control_plane_max_surge = 0 requires at least {SCALE_IN_MIN_REPLICAS} control-plane nodes, but the \
+             cluster has {masters}: Cluster API would remove a node before adding its replacement"
+        )
+    })
+}
+
+/// Minimum number of control-plane nodes for a rollout with maxSurge 0. Source: cluster-api controlplane/kubeadm
+/// webhook, validateRolloutStrategy.
+const SCALE_IN_MIN_REPLICAS: u32 = 3;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::strategy::tests::harness::{Harness, secs, spec};
+
+    /// Returns the index of the first log line that starts with `order`.
+    fn log_index(stage: &Harness, order: &str) -> usize {
+        let begins = |(_, line): &(crate::base::Time, String)| line.starts_with(order);
+        stage.log.iter().position(begins).unwrap_or_else(|| panic!("no {order}:\n{}", stage.transcript()))
+    }
+
+    // cluster-api controlplane/kubeadm/reconcilers/kubeadmcontrolplane: scale up, then scale down, one at a time.
+    #[test]
+    fn new_control_plane_node_joins_before_the_old_member_and_instance_are_removed() {
+        let mut stage = Harness::new(spec(3, 0), (CLUSTER_API.build)(&ENTRY.defaults()));
+        stage.run_until(secs(7_200));
+        assert_eq!(stage.ended.as_ref().map(|(_, result)| result), Some(&Ok(())), "{}", stage.transcript());
+        let order = [
+            "order grow masters",
+            "order move leader from 1 to 4",
+            "order cordon master-1",
+            "order remove member 1",
+            "order deregister server 1",
+            "order retire master-1",
+        ];
+        assert!(order.map(|order| log_index(&stage, order)).is_sorted(), "{}", stage.transcript());
+        assert_eq!(stage.members.members().map(|member| member.0).collect::<Vec<_>>(), [3, 4, 5]);
+        assert_eq!(stage.log.iter().filter(|(_, line)| line.starts_with("order grow masters")).count(), 3);
+    }
+}

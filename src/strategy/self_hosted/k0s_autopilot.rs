@@ -1,0 +1,102 @@
+//! k0s autopilot: updates the k0s binary on the controllers, then on the workers.
+
+use crate::base::Span;
+use crate::config::{Entry, Setting, Values};
+use crate::strategy::drain::DrainSettings;
+use crate::strategy::entry::{StrategyEntry, Target};
+use crate::strategy::machinery::parts::{NO_DELAY, WATCHES, controllers_attempts, node_ready, swap_as_one};
+use crate::strategy::machinery::*;
+use crate::strategy::start::START;
+use crate::world::messages::fact::StepPhase;
+
+/// The `k0s-autopilot` strategy.
+pub static K0S_AUTOPILOT: StrategyEntry = StrategyEntry {
+    entry: &ENTRY,
+    build: |values| Box::new(Run::new(plan(values))),
+    target: Target::Needed,
+    hides_etcd: false,
+};
+
+/// Timeout of one attempt to drain a worker. Source: k0s `pkg/autopilot/controller/signal/k0s/cordon.go`, Timeout.
+const DRAIN_ATTEMPT_TIMEOUT: Span = Span::secs(120);
+
+static ENTRY: Entry = Entry {
+    name: "k0s-autopilot",
+    about: "k0s autopilot: updates controllers one at a time, then drains and updates workers. Drains are retried \
+            indefinitely in two-minute attempts.",
+    details: "k0s autopilot updates a controller only when the API servers of all controllers answer /ready. The \
+         controller downloads the new k0s binary, and all its components restart together.\n\nWorkers follow in no \
+         defined order, `workers_at_once` at a time across all node pools. Each worker downloads the binary, is \
+         cordoned and drained, restarts k0s without stopping its containers, and is uncordoned. A drain that exceeds \
+         two minutes is retried indefinitely while the node stays cordoned.\n\nNot simulated: controllers that also \
+         run workloads, which k0s drains like workers.",
+    settings: &SETTINGS,
+    sources: &[
+        DOC,
+        "k0sproject/k0s pkg/autopilot/controller/plans/cmdprovider/k0supdate/{schedulable,schedulablewait}.go",
+        "k0sproject/k0s pkg/autopilot/controller/signal/k0s/{cordon,restart_unix,uncordon}.go",
+    ],
+};
+
+const DOC: &str = "k0sproject/k0s docs/autopilot.md";
+
+static SETTINGS: [Setting; 3] = [
+    START,
+    count(
+        "workers_at_once",
+        (1, 5000),
+        "1",
+        "nodes",
+        "Number of worker nodes updated at a time (limits.concurrent).",
+        DOC,
+    ),
+    setting(
+        "download",
+        SPAN,
+        "\"30s\"",
+        "Time that a node takes to download the k0s binary.",
+        "rollproof's estimate of the time to download the k0s binary",
+    ),
+];
+
+fn plan(values: &Values) -> Plan {
+    let fetch = Step::Wait(StepPhase::Premarked, values.span("download"));
+    let all_ready = Gate::of(vec![Condition::ControlPlane], WATCHES);
+    let back = Step::Gate(node_ready(WATCHES));
+    let controller = vec![
+        Step::Gate(all_ready),
+        fetch.clone(),
+        Step::Swap(swap_as_one()),
+        Step::Transition(Transition::Kubelet),
+        back.clone(),
+    ];
+    let how = DrainSettings {
+        retry: NO_DELAY,
+        attempts: Some(controllers_attempts(DRAIN_ATTEMPT_TIMEOUT)),
+        ..DrainSettings::new()
+    };
+    let worker = vec![
+        fetch,
+        Step::Cordon,
+        Step::Drain(Drain { how, on_deadline: OnDeadline::Fail }),
+        Step::Transition(Transition::Kubelet),
+        back,
+        Step::Uncordon,
+    ];
+    let on_error = OnError::retries(WATCHES);
+    let stage = |name, groups, steps| Stage {
+        template: false,
+        order: Order::Random,
+        on_error,
+        skips_gone: true,
+        ..Stage::of(name, groups, steps)
+    };
+    let workers = Amount::count(u32::try_from(values.count("workers_at_once")).unwrap_or(u32::MAX));
+    Plan::of(
+        values.span("start"),
+        vec![
+            stage("controllers", Groups::Masters, controller),
+            stage("workers", Groups::WorkersAsOne, worker).at_once(workers),
+        ],
+    )
+}

@@ -1,0 +1,163 @@
+//! `kops reconcile cluster` and its predecessor `kops rolling-update cluster`: one state machine with presets for four
+//! ranges of kOps releases.
+//!
+//! Sources: kops `pkg/instancegroups/{rollingupdate,instancegroups,settings}.go`, `pkg/validation/validate_cluster.go`,
+//! `cmd/kops/{rolling-update,reconcile,update}_cluster.go`, `docs/tutorial/upgrading-kubernetes.md`, and their versions
+//! from 2017 to 2020. Not simulated: bastions, interactive runs, warm pools, Karpenter and API-server-only instance
+//! groups, and clouds that reuse node names (where kOps deletes the Node object first).
+
+mod group;
+mod instance_update;
+mod replacement;
+mod roll;
+mod settings;
+#[cfg(test)]
+mod tests;
+mod validation_loop;
+
+use crate::config::{Entry, Setting, Values};
+use crate::strategy::actor::Actor;
+use crate::strategy::entry::{StrategyEntry, Target};
+use crate::world::ids::PoolId;
+use roll::RollingUpdate;
+pub(in crate::strategy) use settings::ReleaseBehavior;
+use settings::{PresetDefaults, Settings, settings};
+
+/// The `kops` strategy: current kOps releases.
+pub static KOPS: StrategyEntry = StrategyEntry {
+    entry: &CURRENT_ENTRY,
+    build: |values| build(values, ReleaseBehavior::CURRENT),
+    target: Target::Needed,
+    hides_etcd: false,
+};
+/// The `kops-1.30` strategy: kOps 1.24 to 1.30.
+pub static KOPS_1_30: StrategyEntry = StrategyEntry {
+    entry: &ENTRY_1_30,
+    build: |values| build(values, ReleaseBehavior::V1_30),
+    target: Target::Needed,
+    hides_etcd: false,
+};
+/// The `kops-1.15` strategy: kOps 1.15, which relied on validation instead of long waits.
+pub static KOPS_1_15: StrategyEntry = StrategyEntry {
+    entry: &ENTRY_1_15,
+    build: |values| build(values, ReleaseBehavior::V1_15),
+    target: Target::Needed,
+    hides_etcd: false,
+};
+/// The `kops-2018` strategy: kOps 1.9 to 1.12.
+pub static KOPS_2018: StrategyEntry = StrategyEntry {
+    entry: &ENTRY_2018,
+    build: |values| build(values, ReleaseBehavior::V1_9),
+    target: Target::Needed,
+    hides_etcd: false,
+};
+
+fn build(values: &Values, era: ReleaseBehavior) -> Box<dyn Actor> {
+    Box::new(RollingUpdate::new(Settings::of(values, era)))
+}
+
+/// The actor for a cluster in which some instance groups have their own `rollingUpdate`.
+pub(in crate::strategy) fn build_with_pool_overrides<'v>(
+    values: &Values,
+    era: ReleaseBehavior,
+    pools: impl Iterator<Item = (PoolId, &'v Values)>,
+) -> Box<dyn Actor> {
+    let pools = pools.map(|(pool, own)| (pool, Settings::of(own, era))).collect();
+    Box::new(RollingUpdate::new(Settings::of(values, era)).with_pools(pools))
+}
+
+static CURRENT_ENTRY: Entry = Entry {
+    name: "kops",
+    about: "Current kOps (`kops reconcile cluster`): replaces control-plane nodes, then workers with one surge node.",
+    details: "kOps updates the control plane's launch templates and replaces those nodes one at a time. Only then does \
+              it update the workers' templates, so no new worker is newer than an API server. Worker instance groups \
+              are replaced in name order.\n\nFor each group, kOps validates the cluster, adds a PreferNoSchedule taint \
+              to the old nodes, and detaches one worker so that its replacement starts first. Each node is cordoned, \
+              excluded from load balancers, drained for up to 15 minutes and terminated. For a control-plane node, \
+              kOps waits until it has left the API load balancer. The cluster must pass validation twice before the \
+              next node.\n\nAn error in a control-plane group or a validation timeout stops the upgrade; a failed \
+              worker drain abandons only that instance group. If `instance_groups`, `instance_group_roles`, `force` or \
+              `cloudonly` is set, this strategy simulates `kops update cluster --ignore-kubelet-version-skew` followed \
+              by `kops rolling-update cluster` on the selected groups.",
+    settings: &CURRENT_SETTINGS,
+    sources: SOURCES,
+};
+
+static ENTRY_1_30: Entry = Entry {
+    name: "kops-1.30",
+    about: "kOps 1.24 to 1.30 (`update cluster`, then `rolling-update cluster`): new workers can be newer than the \
+            control plane.",
+    details: "kOps 1.24 to 1.30 works like the `kops` strategy, but `kops update cluster` updates the control-plane \
+              and worker launch templates together. A worker launched during the control-plane upgrade, for example \
+              by an autoscaler, already runs the new version. A validation that passes on the first attempt after the \
+              timeout still counts as a success.",
+    settings: &CURRENT_SETTINGS,
+    sources: SOURCES,
+};
+
+static CURRENT_SETTINGS: [Setting; 17] = settings(&PresetDefaults {
+    control_plane_interval: "\"15s\"",
+    node_interval: "\"15s\"",
+    post_drain_delay: "\"5s\"",
+    validation_timeout: "\"15m\"",
+    validate_count: "2",
+    drain_timeout: "\"15m\"",
+    max_surge: "1",
+    max_unavailable: "0",
+    deregister_control_plane: "true",
+});
+
+static ENTRY_1_15: Entry = Entry {
+    name: "kops-1.15",
+    about: "kOps 1.15: short waits, one validation between nodes, no surge, no drain timeout.",
+    details: "kOps 1.15 works like the `kops` strategy, but without PreferNoSchedule taints, surge or load balancer \
+         deregistration. Each instance group starts with one validation, which is not retried. A problem in any \
+         instance group fails validation, and validation stops exactly at its timeout. An error in a worker instance \
+         group abandons only that group.",
+    settings: &SETTINGS_1_15,
+    sources: SOURCES,
+};
+
+static SETTINGS_1_15: [Setting; 17] = settings(&PresetDefaults {
+    control_plane_interval: "\"15s\"",
+    node_interval: "\"15s\"",
+    post_drain_delay: "\"5s\"",
+    validation_timeout: "\"15m\"",
+    validate_count: "1",
+    drain_timeout: "\"0s\"",
+    max_surge: "0",
+    max_unavailable: "1",
+    deregister_control_plane: "false",
+});
+
+static ENTRY_2018: Entry = Entry {
+    name: "kops-2018",
+    about: "kOps 1.9 to 1.12: long fixed waits, one validation, and control-plane errors do not stop the upgrade.",
+    details: "kOps 1.9 to 1.12 works like the `kops-1.15` strategy, but waits five minutes after each control-plane \
+              node, four minutes after each worker and 90 seconds after each drain. After an error in a control-plane \
+              instance group, kOps continues with the next group, as in 1.9. Each group starts with one validation, \
+              so it proceeds only if the cluster looks healthy.",
+    settings: &SETTINGS_2018,
+    sources: SOURCES,
+};
+
+static SETTINGS_2018: [Setting; 17] = settings(&PresetDefaults {
+    control_plane_interval: "\"5m\"",
+    node_interval: "\"4m\"",
+    post_drain_delay: "\"90s\"",
+    validation_timeout: "\"5m\"",
+    validate_count: "1",
+    drain_timeout: "\"0s\"",
+    max_surge: "0",
+    max_unavailable: "1",
+    deregister_control_plane: "false",
+});
+
+const SOURCES: &[&str] = &[
+    "kops pkg/instancegroups/rollingupdate.go",
+    "kops pkg/instancegroups/instancegroups.go",
+    "kops pkg/validation/validate_cluster.go",
+    "kops cmd/kops/rolling-update_cluster.go",
+    "kops cmd/kops/reconcile_cluster.go, update_cluster.go: checkControlPlaneRunningVersion",
+    "kops PRs 6747, 8021, 8088",
+];

@@ -1,0 +1,303 @@
+//! A whole kOps upgrade: updates the launch templates, then rolls the control-plane instance groups one at a time, then
+//! the worker groups.
+//!
+//! Source: kops `pkg/instancegroups/rollingupdate.go`, `RollingUpdate`.
+
+use std::collections::BTreeMap;
+
+use super::group::GroupUpdate;
+use super::instance_update::{RollingUpdateError, SelectedInstance};
+use super::replacement::ReplacementTracker;
+use super::settings::{GroupRoles, Settings};
+use crate::base::{Span, Time};
+use crate::strategy::actor::{Actor, NotYet, Orders, Poll, Wait};
+use crate::strategy::checks::validation::GroupKey;
+use crate::strategy::turn::{OrderNumbers, Turn};
+use crate::world::ids::{NodeId, PoolId};
+use crate::world::messages::command::{Answer, Command};
+use crate::world::messages::reported::{Instance, Reported};
+
+/// How long `kops reconcile cluster` waits for the API server before the rolling update. Source: kops
+/// `cmd/kops/reconcile_cluster.go`.
+const API_WAIT_TIMEOUT: Span = Span::mins(10);
+/// Polling interval while waiting for the API server. Source: kops `cmd/kops/validate_cluster.go`, `--interval`.
+const API_POLL_INTERVAL: Span = Span::secs(10);
+
+/// An operator who runs `kops reconcile cluster`; before 1.31, `kops update cluster` and then `kops rolling-update
+/// cluster`.
+#[derive(Clone, Debug)]
+pub(super) struct RollingUpdate {
+    settings: Settings,
+    /// The settings of instance groups that have their own `rollingUpdate`.
+    pools: BTreeMap<PoolId, Settings>,
+    numbers: OrderNumbers,
+    stage: State,
+    /// The remaining instance groups in order; the first is the current one.
+    groups: Vec<GroupUpdate>,
+    /// Whether the workers' templates and instance groups are still to be updated after the control plane.
+    nodes_follow: bool,
+    replacements: Vec<ReplacementTracker>,
+    /// The value of `Reported::mark` and the number of replacements at the last check, used to skip a check if neither
+    /// has changed.
+    watched: Option<(u64, usize)>,
+    /// Error messages of the instance groups whose update failed.
+    errors: Vec<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum State {
+    Before,
+    /// The control-plane template has been updated; waiting for the API server to respond.
+    Awaiting {
+        since: Time,
+    },
+    Rolling,
+    Over,
+}
+
+impl Actor for RollingUpdate {
+    fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait {
+        let mut numbers = self.numbers;
+        let mut turn = Turn::new(seen, answers, orders, &mut numbers);
+        self.step(&mut turn);
+        let wait = turn.wait;
+        self.numbers = numbers;
+        wait
+    }
+
+    fn api_rate(&self) -> (u32, u32) {
+        self.settings.era.api_rate
+    }
+
+    fn boxed_clone(&self) -> Box<dyn Actor> {
+        Box::new(self.clone())
+    }
+}
+
+impl RollingUpdate {
+    pub(super) fn new(settings: Settings) -> RollingUpdate {
+        let (groups, replacements, errors) = (Vec::new(), Vec::new(), Vec::new());
+        let (numbers, stage, nodes_follow) =
+            (OrderNumbers::default(), State::Before, settings.uses_reconcile_command());
+        RollingUpdate {
+            settings,
+            pools: BTreeMap::new(),
+            numbers,
+            stage,
+            groups,
+            nodes_follow,
+            replacements,
+            watched: None,
+            errors,
+        }
+    }
+
+    pub(super) fn with_pools(self, pools: BTreeMap<PoolId, Settings>) -> RollingUpdate {
+        RollingUpdate { pools, ..self }
+    }
+
+    fn settings_of(&self, key: GroupKey) -> &Settings {
+        match key {
+            GroupKey::Master(_) => &self.settings,
+            GroupKey::Pool(pool) => self.pools.get(&pool).unwrap_or(&self.settings),
+        }
+    }
+
+    fn step(&mut self, turn: &mut Turn<'_, '_>) {
+        let start = Time::ZERO + self.settings.start;
+        if self.stage == State::Before {
+            if turn.now() < start {
+                turn.until(start);
+                turn.blocked(NotYet::Pause);
+                return;
+            }
+            self.begin(turn);
+        }
+        if let State::Awaiting { since } = self.stage {
+            self.await_api(since, turn);
+        }
+        while self.stage == State::Rolling && self.advance(turn) {}
+        self.track_replacements(turn);
+        if self.stage == State::Rolling
+            && let Some(group) = self.groups.first_mut()
+        {
+            if self.replacements.len() > 1 {
+                turn.wait.polls.reserve(self.replacements.len() + 1);
+            }
+            group.register_wakeups(turn);
+            for replacement in &self.replacements {
+                replacement.register_wakeups(turn);
+            }
+        }
+    }
+
+    fn begin(&mut self, turn: &mut Turn<'_, '_>) {
+        turn.give(Command::SetTemplate { pool: None, version: turn.seen.goal.plane });
+        if self.nodes_follow {
+            self.stage = State::Awaiting { since: turn.now() };
+            return;
+        }
+        self.stage = State::Rolling;
+        update_worker_templates(turn);
+        if turn.seen.api.is_err() && !self.settings.cloudonly {
+            self.finish(Err("kOps stopped because it cannot reach the API server".to_owned()), turn);
+            return;
+        }
+        self.list_groups(turn);
+    }
+
+    fn await_api(&mut self, since: Time, turn: &mut Turn<'_, '_>) {
+        let looks = Poll { phase: since, period: API_POLL_INTERVAL };
+        let due = looks.ticks_at(turn.now());
+        if turn.seen.api.is_ok() && due {
+            self.stage = State::Rolling;
+            self.list_groups(turn);
+        } else if due && turn.now() > since + API_WAIT_TIMEOUT {
+            self.finish(Err("waiting for kubernetes API to be served: wait time exceeded".to_owned()), turn);
+        } else {
+            turn.until(looks.after(turn.now()));
+            turn.blocked(NotYet::ApiSilent);
+        }
+    }
+
+    /// Lists the instance groups that need a rolling update and stores them in `groups`.
+    fn list_groups(&mut self, turn: &mut Turn<'_, '_>) {
+        let roles = if self.nodes_follow { GroupRoles::ControlPlane } else { self.settings.roles };
+        match groups_to_update(self, roles, turn.seen) {
+            Ok(groups) => self.groups = groups,
+            Err(unknown) => return self.finish(Err(format!("unknown instance group `{unknown}`")), turn),
+        }
+        let up_to_date = |(_, machine): (NodeId, &Instance)| {
+            let pool = machine.pool.filter(|pool| !turn.seen.spec.pools[*pool].upgrade);
+            !machine.running || pool.is_some() || machine.version == turn.seen.target(machine.pool)
+        };
+        if self.groups.is_empty() && turn.seen.instances().all(up_to_date) {
+            turn.remark("no rolling update needed: all nodes are up to date".to_owned());
+            self.nodes_follow = false;
+        }
+    }
+
+    /// Advances the current instance group. Returns whether it made progress.
+    fn advance(&mut self, turn: &mut Turn<'_, '_>) -> bool {
+        let Some(group) = self.groups.first_mut() else {
+            if std::mem::take(&mut self.nodes_follow) {
+                update_worker_templates(turn);
+                self.list_groups(turn);
+                return true;
+            }
+            let failed = (!self.errors.is_empty()).then(|| self.errors.join("; "));
+            self.finish(failed.map_or(Ok(()), Err), turn);
+            return false;
+        };
+        let moved = group.step(&self.settings, turn);
+        for node in group.take_removed_instances() {
+            self.replacements.push(ReplacementTracker::of(node, turn));
+        }
+        let Some(result) = group.result().cloned() else { return moved };
+        let (name, control_plane) = (group.name().to_owned(), group.is_control_plane());
+        self.groups.remove(0);
+        if let Err(error) = result {
+            self.on_group_failed(&name, control_plane, &error, turn);
+        }
+        true
+    }
+
+    fn on_group_failed(
+        &mut self,
+        name: &str,
+        control_plane: bool,
+        error: &RollingUpdateError,
+        turn: &mut Turn<'_, '_>,
+    ) {
+        let era = self.settings.era;
+        let stops =
+            if control_plane { era.master_error_stops } else { era.exits_on_timeout && error.stops_whole_update() };
+        let text = format!("instance group {name}: {error}");
+        turn.remark(text.clone());
+        self.errors.push(text);
+        if stops {
+            self.finish(Err(self.errors.join("; ")), turn);
+        }
+    }
+
+    fn finish(&mut self, result: Result<(), String>, turn: &mut Turn<'_, '_>) {
+        self.stage = State::Over;
+        self.groups.clear();
+        turn.orders.ended = Some(result);
+    }
+
+    fn track_replacements(&mut self, turn: &mut Turn<'_, '_>) {
+        let mark = turn.seen.mark.filter(|_| turn.seen.api.is_ok());
+        if mark.is_some_and(|mark| self.watched == Some((mark, self.replacements.len()))) {
+            return;
+        }
+        for replacement in &mut self.replacements {
+            replacement.step(turn);
+        }
+        self.replacements.retain(ReplacementTracker::is_pending);
+        self.watched = mark.map(|mark| (mark, self.replacements.len()));
+    }
+}
+
+/// Sets the launch templates of the upgraded worker pools to the target version.
+fn update_worker_templates(turn: &mut Turn<'_, '_>) {
+    let version = turn.seen.goal.nodes;
+    for pool in turn.seen.spec.pools.ids().filter(|pool| turn.seen.spec.pools[*pool].upgrade) {
+        turn.give(Command::SetTemplate { pool: Some(pool), version });
+    }
+}
+
+/// Returns the instance groups with nodes to replace: the control plane first, then by name. Fails with the name of a
+/// requested group that does not exist.
+fn groups_to_update(roll: &RollingUpdate, roles: GroupRoles, seen: &Reported<'_>) -> Result<Vec<GroupUpdate>, String> {
+    let mut keys: Vec<(bool, String, GroupKey)> = Vec::new();
+    for (_, machine) in seen.instances().filter(|(_, machine)| machine.running) {
+        let Some(key) = GroupKey::of(machine) else { continue };
+        let name = match key {
+            GroupKey::Master(_) => machine.label.clone(),
+            GroupKey::Pool(pool) => seen.spec.pools[pool].name.clone(),
+        };
+        if !keys.iter().any(|(_, _, other)| *other == key) {
+            keys.push((matches!(key, GroupKey::Pool(_)), name, key));
+        }
+    }
+    let asked = &roll.settings.instance_groups;
+    if let Some(unknown) = asked.iter().find(|asked| !keys.iter().any(|(_, name, _)| name == *asked)) {
+        return Err(unknown.clone());
+    }
+    keys.retain(|(_, name, key)| is_group_selected(*key, roles, seen) && (asked.is_empty() || asked.contains(name)));
+    keys.sort();
+    Ok(keys.into_iter().filter_map(|(_, name, key)| group_update(key, name, roll.settings_of(key), seen)).collect())
+}
+
+fn is_group_selected(key: GroupKey, roles: GroupRoles, seen: &Reported<'_>) -> bool {
+    let upgraded = |pool: PoolId| seen.spec.pools[pool].upgrade;
+    match (key, roles) {
+        (GroupKey::Master(_), GroupRoles::All | GroupRoles::ControlPlane) => !seen.workers_only,
+        (GroupKey::Pool(pool), GroupRoles::All | GroupRoles::Node) => upgraded(pool),
+        (GroupKey::Master(_), GroupRoles::Node) | (GroupKey::Pool(_), GroupRoles::ControlPlane) => false,
+    }
+}
+
+/// Returns a group's rolling update, or `None` if no instance is outdated, detached by an earlier run or selected by
+/// `force`.
+fn group_update(key: GroupKey, name: String, settings: &Settings, seen: &Reported<'_>) -> Option<GroupUpdate> {
+    let members = |detached| {
+        let of_group = move |(_, machine): &(NodeId, &Instance)| {
+            machine.running && machine.detached == detached && GroupKey::of(machine) == Some(key)
+        };
+        seen.instances().filter(of_group)
+    };
+    let size = members(false).count() + members(true).count();
+    let old = |(_, machine): &(NodeId, &Instance)| {
+        settings.force || machine.detached || machine.version != seen.target(machine.pool)
+    };
+    let select = |(node, machine): (NodeId, &Instance)| SelectedInstance {
+        node,
+        label: machine.label.clone(),
+        registered: seen.node(node).is_some(),
+    };
+    let selected: Vec<SelectedInstance> = members(false).chain(members(true)).filter(old).map(select).collect();
+    let size = u32::try_from(size).unwrap_or(u32::MAX);
+    (!selected.is_empty()).then(|| GroupUpdate::new(key, name, selected, size, settings))
+}

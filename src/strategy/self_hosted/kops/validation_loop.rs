@@ -1,0 +1,161 @@
+//! The kOps validation loop: validates the cluster again 10 s after a success or 30 s after a failure, until enough
+//! consecutive validations pass or it times out.
+//!
+//! Source: kops `pkg/instancegroups/instancegroups.go`, `validateClusterWithTimeout`. Its 2018 and 2019 predecessor,
+//! `ValidateClusterWithDuration`, uses a ticker that starts at the first attempt, and gives up exactly at the timeout.
+
+use super::settings::{Settings, VALIDATE_RETRY_DELAY, VALIDATE_SUCCESS_DELAY};
+use crate::base::Time;
+use crate::strategy::actor::{NotYet, Poll};
+use crate::strategy::checks::validation::{GroupKey, ValidationCache, ValidationFailure, ValidationScope};
+use crate::strategy::turn::Turn;
+use crate::world::messages::fact::{StepPhase, Unit};
+use crate::world::messages::reported::Sight;
+
+/// A cluster validation loop in progress.
+#[derive(Clone, Debug)]
+pub(super) struct ValidationLoop {
+    unit: Unit,
+    relevant: ValidationScope,
+    /// Number of consecutive successes required.
+    count: u64,
+    deadline: Time,
+    exact: bool,
+    /// Whether a validation at or after the deadline fails even if the cluster is healthy.
+    firm: bool,
+    /// Whether the first failure ends the loop, without retries.
+    single: bool,
+    passed: u64,
+    next: NextValidation,
+    looked: ValidationCache,
+    /// The most recent failure and its message, cached to avoid formatting it again.
+    told: Option<(ValidationFailure, String)>,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum NextValidation {
+    /// The next validation is at this time.
+    At(Time),
+    /// A validation failed at `since`; retries follow at multiples of the retry interval from then.
+    Retry { since: Time },
+}
+
+impl ValidationLoop {
+    /// Starts the validation that precedes an instance group's update, which needs only one success.
+    pub(super) fn before_group(
+        settings: &Settings,
+        group: GroupKey,
+        unit: Unit,
+        turn: &mut Turn<'_, '_>,
+    ) -> ValidationLoop {
+        let single = !settings.era.retries_first_validation;
+        ValidationLoop { single, count: 1, ..ValidationLoop::after_instance(settings, group, unit, turn) }
+    }
+
+    /// Starts the validation that follows the detachment or termination of an instance.
+    pub(super) fn after_instance(
+        settings: &Settings,
+        group: GroupKey,
+        unit: Unit,
+        turn: &mut Turn<'_, '_>,
+    ) -> ValidationLoop {
+        turn.begin(unit, StepPhase::Gate);
+        ValidationLoop {
+            unit,
+            relevant: if settings.era.ignores_other_groups { ValidationScope::To(group) } else { ValidationScope::All },
+            count: settings.validate_count,
+            deadline: turn.now() + settings.validation_timeout,
+            exact: settings.era.exact_timeout,
+            firm: settings.era.firm_timeout,
+            single: false,
+            passed: 0,
+            next: NextValidation::At(turn.now()),
+            looked: ValidationCache::default(),
+            told: None,
+        }
+    }
+
+    /// Validates the cluster if a validation is due. Returns the result once the loop has passed or failed.
+    pub(super) fn step(&mut self, turn: &mut Turn<'_, '_>) -> Option<Result<(), String>> {
+        let now = turn.now();
+        let due = match self.next {
+            NextValidation::At(at) => now >= at,
+            NextValidation::Retry { since } => now > since && retry_schedule(since).ticks_at(now),
+        };
+        let result = if self.count == 0 {
+            Some(Ok(()))
+        } else if due {
+            self.validate(turn)
+        } else {
+            None
+        };
+        let result = result.or_else(|| self.check_timeout(turn));
+        if result.is_some() {
+            turn.end(self.unit, StepPhase::Gate);
+        }
+        result
+    }
+
+    fn validate(&mut self, turn: &mut Turn<'_, '_>) -> Option<Result<(), String>> {
+        let now = turn.now();
+        let found = self.looked.first_failure(turn.seen, self.relevant);
+        if self.firm && now >= self.deadline {
+            let why = found.map_or_else(
+                || "the cluster became healthy only after the validation timeout".to_owned(),
+                |failure| failure.message(turn.seen),
+            );
+            return Some(Err(format!("cluster validation failed: {why}")));
+        }
+        let Some(failure) = found else {
+            self.passed += 1;
+            self.next = NextValidation::At(now + VALIDATE_SUCCESS_DELAY);
+            return (self.passed >= self.count).then_some(Ok(()));
+        };
+        self.passed = 0;
+        self.next = NextValidation::Retry { since: now };
+        let late = !self.exact && now >= self.deadline;
+        (self.single || late).then(|| Err(format!("cluster validation failed: {}", failure.message(turn.seen))))
+    }
+
+    /// Applies the exact timeout of older kOps releases, which can also expire between two attempts.
+    fn check_timeout(&mut self, turn: &Turn<'_, '_>) -> Option<Result<(), String>> {
+        let NextValidation::Retry { .. } = self.next else { return None };
+        let over = self.exact && turn.now() >= self.deadline;
+        over.then(|| {
+            let why = self.looked.first_failure(turn.seen, self.relevant).map(|failure| failure.message(turn.seen));
+            Err(format!(
+                "cluster validation timed out: {}",
+                why.unwrap_or_else(|| "the cluster became healthy only after the timeout".into())
+            ))
+        })
+    }
+
+    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
+    pub(super) fn register_wakeups(&mut self, turn: &mut Turn<'_, '_>) {
+        let now = turn.now();
+        match self.next {
+            NextValidation::At(at) => {
+                turn.until(at);
+                turn.blocked(NotYet::Pause);
+            }
+            NextValidation::Retry { since } => {
+                let tick = retry_schedule(since);
+                turn.poll(tick, Sight::Anything);
+                turn.until(if self.exact { self.deadline } else { tick.from(self.deadline).max(tick.after(now)) });
+                match self.looked.persisting_failure(turn.seen, self.relevant) {
+                    Some(failure) => {
+                        self.told.take_if(|(told, _)| *told != failure);
+                        let (_, words) = self.told.get_or_insert_with(|| (failure, failure.message(turn.seen)));
+                        turn.blocked(NotYet::Gate(words.clone()));
+                    }
+                    // The cluster became valid between two attempts, so wake up for the next attempt to recheck it.
+                    None => turn.until(tick.after(now)),
+                }
+            }
+        }
+    }
+}
+
+fn retry_schedule(since: Time) -> Poll {
+    Poll { phase: since, period: VALIDATE_RETRY_DELAY }
+}

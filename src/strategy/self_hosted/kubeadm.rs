@@ -1,0 +1,165 @@
+//! A node-by-node kubeadm upgrade, run by an operator who follows the Kubernetes documentation.
+
+use crate::base::Span;
+use crate::config::{Entry, Kind, Setting, Values};
+use crate::strategy::entry::{StrategyEntry, Target};
+use crate::strategy::machinery::parts::{SCRIPT_LOOKS, kubectl_drain_step, node_ready};
+use crate::strategy::machinery::*;
+use crate::strategy::manual::shell::{DELETE_EMPTYDIR_DATA, FORCE};
+use crate::strategy::start::START;
+use crate::world::messages::disturbance::MasterProcess;
+use crate::world::messages::fact::StepPhase;
+
+/// The `kubeadm` strategy.
+pub static KUBEADM: StrategyEntry = StrategyEntry {
+    entry: &ENTRY,
+    build: |values| Box::new(Run::new(plan(values))),
+    target: Target::Needed,
+    hides_etcd: false,
+};
+
+/// Polling interval while waiting for a static pod. Source: kubeadm `app/constants`, KubernetesAPICallRetryInterval.
+const STATIC_POD_POLL: Span = Span::millis(500);
+/// Timeout for an upgraded static pod to become Ready. Source: kubeadm API v1beta4, Timeouts, upgradeManifests.
+const STATIC_POD_TIMEOUT: Span = Span::mins(5);
+/// Interval and timeout of the health check after the etcd upgrade: ten attempts, 15 s apart. Source: kubeadm
+/// `app/phases/upgrade/staticpods.go`.
+const ETCD_CHECK_TIMING: (Span, Span) = (Span::secs(15), Span::secs(135));
+
+static ENTRY: Entry = Entry {
+    name: "kubeadm",
+    about: "kubeadm upgrade: upgrades control-plane nodes and then workers in place, one at a time, draining each node \
+            before its kubelet upgrade.",
+    details: "kubeadm upgrades one control-plane node at a time. On each, it checks that the control plane is healthy \
+              and pulls the images. It then replaces the static pod manifests of etcd, kube-apiserver, \
+              kube-controller-manager and kube-scheduler in turn. Each pod must become Ready within \
+              `upgrade_manifests`; otherwise kubeadm restores this node's manifests and fails. kubeadm does not move \
+              etcd leadership first, and the local API server keeps its clients while its etcd member is \
+              down.\n\nThen, on every node, the operator follows the Kubernetes documentation: cordon, drain, upgrade \
+              the kubelet, wait for Ready, uncordon.\n\nNot simulated: kubeadm's upgrade of the kube-proxy and \
+              cluster DNS add-ons.",
+    settings: &SETTINGS,
+    sources: &[
+        "kubernetes cmd/kubeadm/app/phases/upgrade/staticpods.go, health.go, policy.go",
+        "Kubernetes documentation, \"Upgrading kubeadm clusters\"",
+    ],
+};
+
+const API_DOC: &str = "kubeadm API v1beta4, Timeouts";
+const DOC: &str = "Kubernetes documentation, \"Upgrading kubeadm clusters\"";
+
+static SETTINGS: [Setting; 10] = [
+    START,
+    setting(
+        "upgrade_manifests",
+        SPAN,
+        "\"5m\"",
+        "Maximum time for an upgraded static pod to become Ready (timeouts.upgradeManifests).",
+        API_DOC,
+    ),
+    setting(
+        "etcd_upgrade",
+        Kind::Bool,
+        "true",
+        "Whether kubeadm also upgrades etcd (--etcd-upgrade). etcd is not restarted if its version does not change.",
+        "kubernetes cmd/kubeadm/app/cmd/upgrade/apply.go",
+    ),
+    setting(
+        "pull_images",
+        SPAN,
+        "\"90s\"",
+        "Time taken to pull the control-plane images before the first static pod manifest is replaced.",
+        "kubeadm's message while it pulls images, which says to expect a minute or two",
+    ),
+    setting(
+        "drain_timeout",
+        SPAN,
+        "\"0s\"",
+        "Maximum time to drain one node (kubectl drain --timeout). 0s waits indefinitely.",
+        "kubectl pkg/cmd/drain/drain.go",
+    ),
+    FORCE,
+    DELETE_EMPTYDIR_DATA,
+    setting(
+        "install",
+        SPAN,
+        "\"20s\"",
+        "Time taken to install the new packages on a drained node.",
+        "rollproof's estimate of the time to install the Kubernetes packages on a node",
+    ),
+    setting(
+        "kubelet_health_check",
+        SPAN,
+        "\"4m\"",
+        "Maximum time for a node to become Ready after its kubelet restarts. The upgrade stops if this is exceeded.",
+        API_DOC,
+    ),
+    count(
+        "workers_at_once",
+        (1, 5000),
+        "1",
+        "nodes",
+        "Number of worker nodes upgraded at a time. The Kubernetes documentation recommends at most a few.",
+        DOC,
+    ),
+];
+
+pub(in crate::strategy) fn plan(values: &Values) -> Plan {
+    let mut master = vec![
+        // The preflight check covers the API server and the control-plane nodes, but not their pods. Source: kubeadm
+        // `phases/upgrade/health.go`.
+        Step::Gate(Gate {
+            deadline: Some(Span::ZERO),
+            ..Gate::of(vec![Condition::Api, Condition::GroupReady], STATIC_POD_POLL)
+        }),
+        Step::Wait(StepPhase::Premarked, values.span("pull_images")),
+    ];
+    if values.flag("etcd_upgrade") {
+        let etcd = Gate::of(vec![Condition::Etcd], ETCD_CHECK_TIMING.0).within(ETCD_CHECK_TIMING.1);
+        master.extend([static_pod_step(MasterProcess::Etcd, values), Step::Gate(etcd)]);
+    }
+    master.extend(parts::SERVERS.map(|process| static_pod_step(process, values)));
+    master.extend(kubelet_upgrade_steps(values));
+    let workers = u32::try_from(values.count("workers_at_once")).unwrap_or(u32::MAX);
+    Plan::of(
+        values.span("start"),
+        vec![
+            Stage { template: false, ..Stage::of("control plane", Groups::Masters, master) },
+            Stage { template: false, ..Stage::of("workers", Groups::Workers, kubelet_upgrade_steps(values)) }
+                .at_once(Amount::count(workers)),
+        ],
+    )
+}
+
+fn static_pod_step(process: MasterProcess, values: &Values) -> Step {
+    static_pod_step_within(process, unless_zero(values, "upgrade_manifests"))
+}
+
+/// Returns the steps that upgrade a control-plane node's static pods one at a time, as `kubeadm upgrade` does by
+/// default.
+pub(in crate::strategy) fn static_pod_steps() -> Vec<Step> {
+    MasterProcess::ALL.map(|process| static_pod_step_within(process, Some(STATIC_POD_TIMEOUT))).to_vec()
+}
+
+fn static_pod_step_within(process: MasterProcess, deadline: Option<Span>) -> Step {
+    Step::Swap(Swap {
+        processes: vec![process],
+        together: false,
+        one_process: false,
+        every: STATIC_POD_POLL,
+        deadline,
+        rollback: true,
+    })
+}
+
+/// Returns the steps common to all nodes: cordon, drain, upgrade the kubelet, wait for Ready and uncordon.
+fn kubelet_upgrade_steps(values: &Values) -> Vec<Step> {
+    vec![
+        Step::Cordon,
+        kubectl_drain_step(values),
+        Step::Wait(StepPhase::Transition, values.span("install")),
+        Step::Transition(Transition::Kubelet),
+        Step::Gate(node_ready(SCRIPT_LOOKS).within(values.span("kubelet_health_check"))),
+        Step::Uncordon,
+    ]
+}

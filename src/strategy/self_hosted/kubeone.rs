@@ -1,0 +1,106 @@
+//! KubeOne: upgrades control-plane nodes one at a time with kubeadm, then workers through machine-controller's
+//! MachineDeployments.
+
+use super::kubeadm::static_pod_steps;
+use crate::base::Span;
+use crate::config::{Entry, Kind, Setting, Values};
+use crate::strategy::drain::DrainSettings;
+use crate::strategy::entry::{StrategyEntry, Target};
+use crate::strategy::machinery::parts::{SCRIPT_LOOKS, WATCHES, evicts, node_ready, surge_and, surge_first};
+use crate::strategy::machinery::*;
+use crate::strategy::start::START;
+use crate::world::messages::fact::StepPhase;
+
+/// The `kubeone` strategy.
+pub static KUBEONE: StrategyEntry = StrategyEntry {
+    entry: &ENTRY,
+    build: |values| Box::new(Run::new(plan(values))),
+    target: Target::Needed,
+    hides_etcd: false,
+};
+
+static ENTRY: Entry = Entry {
+    name: "kubeone",
+    about: "KubeOne: drains and upgrades control-plane nodes with kubeadm, 30 s apart, then rolls the \
+            MachineDeployments. Worker drains are abandoned after two hours.",
+    details: "The kubeone strategy simulates `kubeone apply --upgrade-machine-deployments`. Each control-plane node is \
+         cordoned and drained, with no timeout. kubeadm then replaces its static pods, the kubelet restarts and the \
+         node is uncordoned. KubeOne waits 30 s and starts the next node without a further health check.\n\nEvery \
+         MachineDeployment then rolls like a Deployment: new Machines are created first, then old ones are cordoned \
+         and drained. If PodDisruptionBudgets block a drain for `skip_eviction_after`, the Machine is deleted with \
+         its remaining pods.",
+    settings: &SETTINGS,
+    sources: &[
+        "kubermatic/kubeone pkg/tasks/{upgrade_leader,upgrade_follower,machine_deployments}.go, pkg/nodeutils/drain.go",
+        CONTROLLER_SOURCE,
+    ],
+};
+
+const CONTROLLER_SOURCE: &str = "kubermatic/machine-controller cmd/machine-controller/main.go, -skip-eviction-after";
+const STRATEGY_SOURCE: &str =
+    "MachineDeployment strategy.rollingUpdate, which is derived from Cluster API and has the same defaults";
+/// Delay after each control-plane node. Source: kubermatic/kubeone pkg/tasks, timeoutNodeUpgrade.
+const CONTROL_PLANE_NODE_DELAY: Span = Span::secs(30);
+
+static SETTINGS: [Setting; 5] = [
+    START,
+    setting(
+        "install",
+        SPAN,
+        "\"20s\"",
+        "Time taken to install the new packages on a drained control-plane node.",
+        "rollproof's estimate of the time to install the Kubernetes packages on a node",
+    ),
+    setting(
+        "max_surge",
+        Kind::IntOrPercent,
+        "1",
+        "Maximum number of extra Machines in a MachineDeployment during the rollout (maxSurge). Percentages round up.",
+        STRATEGY_SOURCE,
+    ),
+    setting(
+        "max_unavailable",
+        Kind::IntOrPercent,
+        "0",
+        "Maximum number of Machines in a MachineDeployment that may be unavailable during the rollout \
+         (maxUnavailable).",
+        STRATEGY_SOURCE,
+    ),
+    setting(
+        "skip_eviction_after",
+        SPAN,
+        "\"2h\"",
+        "Maximum time to drain a node before its Machine is deleted with the remaining pods (-skip-eviction-after).",
+        CONTROLLER_SOURCE,
+    ),
+];
+
+pub(in crate::strategy) fn plan(values: &Values) -> Plan {
+    let mut master =
+        vec![Step::Cordon, Step::Drain(evicts()), Step::Wait(StepPhase::Premarked, values.span("install"))];
+    master.extend(static_pod_steps());
+    master.extend([
+        Step::Transition(Transition::Kubelet),
+        Step::Gate(node_ready(SCRIPT_LOOKS)),
+        Step::Uncordon,
+        Step::Wait(StepPhase::Soak, CONTROL_PLANE_NODE_DELAY),
+    ]);
+    let (surge, unavailable) = (values.int_or_percent("max_surge"), values.int_or_percent("max_unavailable"));
+    let how = DrainSettings { timeout: Some(values.span("skip_eviction_after")), ..DrainSettings::new() };
+    let worker = vec![
+        surge_first(surge, node_ready(WATCHES)),
+        Step::Cordon,
+        Step::Drain(Drain { how, on_deadline: OnDeadline::GoOn }),
+        Step::Transition(Transition::Replace),
+        Step::Gate(node_ready(WATCHES)),
+    ];
+    let workers = Stage {
+        together: true,
+        skips_gone: true,
+        pace: surge_and(surge, unavailable),
+        on_error: OnError::retries(SCRIPT_LOOKS),
+        ..Stage::of("machine deployments", Groups::Workers, worker)
+    };
+    let masters = Stage { template: false, ..Stage::of("control plane", Groups::Masters, master) };
+    Plan::of(values.span("start"), vec![masters, workers])
+}

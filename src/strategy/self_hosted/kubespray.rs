@@ -1,0 +1,196 @@
+//! Kubespray's Ansible playbook `upgrade_cluster.yml`.
+
+use crate::base::{IntOrPercent, Span};
+use crate::config::{Entry, Kind, Setting, Values};
+use crate::strategy::drain::{Attempts, DrainSettings};
+use crate::strategy::entry::{StrategyEntry, Target};
+use crate::strategy::machinery::parts::{FORCED, SCRIPT_LOOKS, SERVERS, node_ready};
+use crate::strategy::machinery::*;
+use crate::strategy::start::START;
+use crate::world::messages::disturbance::MasterProcess;
+use crate::world::messages::fact::StepPhase;
+
+/// The `kubespray` strategy.
+pub static KUBESPRAY: StrategyEntry = StrategyEntry {
+    entry: &ENTRY,
+    build: |values| Box::new(Run::new(plan(values))),
+    target: Target::Needed,
+    hides_etcd: false,
+};
+
+/// Polling interval while waiting for a static pod. Source: kubeadm `app/constants`, KubernetesAPICallRetryInterval.
+const STATIC_POD_POLL: Span = Span::millis(500);
+/// Timeout for an upgraded static pod to become Ready. Source: kubeadm API v1beta4, Timeouts, upgradeManifests.
+const STATIC_POD_TIMEOUT: Span = Span::mins(5);
+
+static ENTRY: Entry = Entry {
+    name: "kubespray",
+    about: "Kubespray upgrade playbook: drains and upgrades control-plane nodes one at a time, then workers in \
+            batches, all in place.",
+    details: "Kubespray cordons and drains each control-plane node. The node's kubelet restarts at the new version \
+              before kubeadm replaces the manifests of kube-apiserver, kube-controller-manager and kube-scheduler. In \
+              between, the kubelet is newer than its API server, which violates the version skew policy in a minor \
+              version upgrade. The network plugin play runs next; rollproof simulates only its duration.\n\nWorkers \
+              are then upgraded in batches, across all node pools. Each batch finishes before the next starts. \
+              Ansible runs each task on the whole batch: all its nodes are cordoned before any is drained, and none \
+              is uncordoned before the slowest is done.\n\nA failed drain is retried. Each attempt has its own \
+              timeout, and `drain_grace_period` overrides the pods' termination grace periods. By default, a node \
+              whose last attempt fails is uncordoned and the playbook stops on all nodes (any_errors_fatal). With \
+              `upgrade_node_fail_if_drain_fails = false`, the node is upgraded undrained instead.\n\nNot simulated: \
+              upgrades of the container engine and network plugins, playbook hooks, and the etcd upgrade (the \
+              playbook restarts all members at once when the etcd version changes).",
+    settings: &SETTINGS,
+    sources: &[
+        "kubespray playbooks/upgrade_cluster.yml",
+        "kubespray roles/upgrade/pre-upgrade/tasks/main.yml, defaults/main.yml",
+        "kubespray roles/kubernetes/node/tasks/kubelet.yml (flush_handlers)",
+    ],
+};
+
+const DEFAULTS_SOURCE: &str = "kubespray roles/upgrade/pre-upgrade/defaults/main.yml";
+
+static SETTINGS: [Setting; 13] = [
+    START,
+    setting(
+        "serial",
+        Kind::IntOrPercent,
+        "\"20%\"",
+        "Number of worker nodes in each batch, counted across all node pools (Ansible serial). Percentages round \
+         down, to a minimum of 1. 0 upgrades all workers at once.",
+        "kubespray playbooks/upgrade_cluster.yml",
+    ),
+    setting(
+        "drain_nodes",
+        Kind::Bool,
+        "true",
+        "Whether nodes are drained before they are upgraded. If false, they are only cordoned.",
+        DEFAULTS_SOURCE,
+    ),
+    setting(
+        "drain_grace_period",
+        SPAN,
+        "\"300s\"",
+        "Termination grace period given to evicted pods, overriding their own.",
+        DEFAULTS_SOURCE,
+    ),
+    setting("drain_timeout", SPAN, "\"360s\"", "Maximum duration of one attempt to drain a node.", DEFAULTS_SOURCE),
+    count("drain_retries", (0, 1000), "3", "attempts", "Number of times a failed drain is retried.", DEFAULTS_SOURCE),
+    setting(
+        "drain_retry_delay",
+        SPAN,
+        "\"10s\"",
+        "Time to wait between attempts to drain a node (drain_retry_delay_seconds).",
+        DEFAULTS_SOURCE,
+    ),
+    setting(
+        "drain_fallback_enabled",
+        Kind::Bool,
+        "false",
+        "Whether pods that remain after the last drain attempt are deleted, bypassing PodDisruptionBudgets.",
+        DEFAULTS_SOURCE,
+    ),
+    setting(
+        "upgrade_node_uncordon_after_drain_failure",
+        Kind::Bool,
+        "true",
+        "Whether a node is uncordoned after its last drain attempt fails.",
+        DEFAULTS_SOURCE,
+    ),
+    setting(
+        "upgrade_node_fail_if_drain_fails",
+        Kind::Bool,
+        "true",
+        "Whether the playbook stops when a node cannot be drained. If false, the node is upgraded with its pods \
+         still running.",
+        DEFAULTS_SOURCE,
+    ),
+    setting(
+        "upgrade_node_pause",
+        SPAN,
+        "\"0s\"",
+        "Time to wait before upgrading each node (upgrade_node_pause_seconds).",
+        DEFAULTS_SOURCE,
+    ),
+    setting(
+        "install",
+        SPAN,
+        "\"60s\"",
+        "Time that the playbook's tasks take on a node before its kubelet restarts.",
+        "rollproof's estimate of the time that the playbook's tasks take on a node",
+    ),
+    setting(
+        "between_plays",
+        SPAN,
+        "\"2m\"",
+        "Duration of the network plugin play, which runs after the control-plane nodes are upgraded and before the \
+         workers.",
+        "rollproof's estimate of the network plugin play's duration: based on kubespray \
+         playbooks/upgrade_cluster.yml, roles network_plugin and policy_controller",
+    ),
+];
+
+fn plan(values: &Values) -> Plan {
+    let mut master = node_steps(values);
+    master.extend(SERVERS.map(static_pod_step));
+    master.push(Step::Uncordon);
+    let mut worker = node_steps(values);
+    worker.push(Step::Uncordon);
+    // Source: ansible lib/ansible/executor/playbook_executor.py, _get_serialized_batches.
+    let serial = values.int_or_percent("serial");
+    let serial = if serial == IntOrPercent::Int(0) { IntOrPercent::Percent(100) } else { serial };
+    let batch = Pace::Batches { size: Amount::down(serial), soak: Span::ZERO };
+    let delay = values.span("between_plays");
+    let mut on_error = OnError::all(Action::StopRun);
+    if !values.flag("upgrade_node_fail_if_drain_fails") {
+        on_error.drain = Action::Ignore;
+    }
+    let workers = Stage::of("workers", Groups::WorkersAsOne, worker);
+    let workers = Stage { template: false, pace: batch, in_step: true, delay, on_error, ..workers };
+    let masters = Stage { template: false, on_error, ..Stage::of("control plane", Groups::Masters, master) };
+    Plan::of(values.span("start"), vec![masters, workers])
+}
+
+/// Returns the steps common to all nodes: cordon, drain (if enabled), upgrade the kubelet and wait for Ready.
+fn node_steps(values: &Values) -> Vec<Step> {
+    let mut steps = vec![Step::Wait(StepPhase::Premarked, values.span("upgrade_node_pause")), Step::Cordon];
+    if values.flag("drain_nodes") {
+        steps.push(Step::Drain(drain_config(values)));
+    }
+    steps.extend([
+        Step::Wait(StepPhase::Transition, values.span("install")),
+        Step::Transition(Transition::Kubelet),
+        Step::Gate(node_ready(SCRIPT_LOOKS)),
+    ]);
+    steps
+}
+
+fn drain_config(values: &Values) -> Drain {
+    let (length, pause) = (values.span("drain_timeout"), values.span("drain_retry_delay"));
+    let retries = values.count("drain_retries");
+    let all = length * (retries + 1) + pause * retries;
+    let attempts = Attempts { length, pause, slow_after: all, slow_pause: pause };
+    let how = DrainSettings {
+        timeout: Some(all),
+        grace: Some(values.span("drain_grace_period")),
+        attempts: Some(attempts).filter(|_| retries > 0 && !length.is_zero()),
+        ignore_daemonsets: true,
+        ..DrainSettings::new()
+    };
+    let on_deadline = match values.flag("drain_fallback_enabled") {
+        true => OnDeadline::Force(FORCED),
+        false if values.flag("upgrade_node_uncordon_after_drain_failure") => OnDeadline::Uncordon,
+        false => OnDeadline::Fail,
+    };
+    Drain { how, on_deadline }
+}
+
+fn static_pod_step(process: MasterProcess) -> Step {
+    Step::Swap(Swap {
+        processes: vec![process],
+        together: false,
+        one_process: false,
+        every: STATIC_POD_POLL,
+        deadline: Some(STATIC_POD_TIMEOUT),
+        rollback: true,
+    })
+}

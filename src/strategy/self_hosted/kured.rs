@@ -1,0 +1,177 @@
+//! kured: an agent on each node reboots the node once it holds a cluster-wide lock.
+
+use crate::base::Span;
+use crate::config::{Entry, Kind, Setting, Values};
+use crate::strategy::drain::{DrainSettings, SkipWait};
+use crate::strategy::entry::{StrategyEntry, Target};
+use crate::strategy::machinery::parts::{NO_DELAY, WATCHES, node_ready};
+use crate::strategy::machinery::*;
+use crate::strategy::start::START;
+use crate::world::messages::fact::StepPhase;
+
+/// The `kured` strategy.
+pub static KURED: StrategyEntry = StrategyEntry {
+    entry: &ENTRY,
+    build: |values| Box::new(Run::new(plan(values))),
+    target: Target::Ignored,
+    hides_etcd: false,
+};
+
+/// Minimum and maximum delay before a restarted agent checks whether it holds the lock. Source: kured
+/// `cmd/kured/main.go`, `rebootAsRequired`: delaytick of a minute.
+const LOCK_CHECK_DELAY: (Span, Span) = (Span::secs(30), Span::secs(90));
+
+static ENTRY: Entry = Entry {
+    name: "kured",
+    about: "kured: drains and reboots nodes one at a time, coordinated by a cluster-wide lock. Does not change the \
+            Kubernetes version.",
+    details: "A kured agent runs on every node, including control-plane nodes. Starting at a random offset, it checks \
+              once per `period` whether its node needs a reboot; in the simulation, every node does. The agent that \
+              holds the lock cordons, drains and reboots its node. By default the drain has no timeout, and rejected \
+              evictions are retried immediately. When the node is back, the agent uncordons it and releases the lock \
+              without checking workload health. Reboots start only between `start_time` and `end_time`.\n\n\
+              If a drain fails, the agent uncordons the node, releases the lock and retries at a later check, unless \
+              `force_reboot` is set. A node that does not come back keeps the lock and blocks all further reboots, \
+              unless `lock_ttl` is set.\n\n\
+              Not simulated: reboot days, and reboots blocked by alerts or pods.",
+    settings: &SETTINGS,
+    sources: &["kured cmd/kured/main.go", "kured pkg/daemonsetlock"],
+};
+
+/// Setting type for a time of day.
+const TIME_OF_DAY: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
+const FLAGS_SOURCE: &str = "kured cmd/kured/main.go";
+
+static SETTINGS: [Setting; 13] = [
+    START,
+    setting(
+        "period",
+        PERIOD,
+        "\"1h\"",
+        "Interval at which each kured agent checks whether its node needs a reboot (--period).",
+        FLAGS_SOURCE,
+    ),
+    count(
+        "concurrency",
+        (1, 5000),
+        "1",
+        "nodes",
+        "Maximum number of nodes that hold the reboot lock at a time (--concurrency).",
+        FLAGS_SOURCE,
+    ),
+    setting(
+        "drain_timeout",
+        SPAN,
+        "\"0s\"",
+        "Maximum time to drain one node (--drain-timeout). 0s waits indefinitely.",
+        FLAGS_SOURCE,
+    ),
+    setting("drain_delay", SPAN, "\"0s\"", "Time to wait before draining a node (--drain-delay).", FLAGS_SOURCE),
+    setting(
+        "reboot_delay",
+        SPAN,
+        "\"0s\"",
+        "Time to wait after draining a node before rebooting it (--reboot-delay).",
+        FLAGS_SOURCE,
+    ),
+    setting(
+        "lock_release_delay",
+        SPAN,
+        "\"0s\"",
+        "Time to wait after a reboot before releasing the reboot lock (--lock-release-delay).",
+        FLAGS_SOURCE,
+    ),
+    setting(
+        "lock_ttl",
+        SPAN,
+        "\"0s\"",
+        "Time after which the reboot lock expires even if its node has not come back (--lock-ttl). 0s means it never \
+         expires.",
+        FLAGS_SOURCE,
+    ),
+    setting(
+        "start_time",
+        TIME_OF_DAY,
+        "\"0s\"",
+        "Earliest time of day at which a reboot may start (--start-time). The simulation starts at midnight.",
+        FLAGS_SOURCE,
+    ),
+    setting(
+        "end_time",
+        TIME_OF_DAY,
+        "\"24h\"",
+        "Latest time of day at which a reboot may start (--end-time). A value before `start_time` refers to the next \
+         day.",
+        FLAGS_SOURCE,
+    ),
+    setting(
+        "skip_wait_for_delete_timeout",
+        SPAN,
+        "\"0s\"",
+        "Time after a pod's deletion at which the drain stops waiting for it (--skip-wait-for-delete-timeout). 0s \
+         waits for every pod.",
+        FLAGS_SOURCE,
+    ),
+    setting(
+        "prefer_no_schedule_taint",
+        Kind::Bool,
+        "false",
+        "Whether nodes that are waiting for the reboot lock get a PreferNoSchedule taint until they have rebooted \
+         (--prefer-no-schedule-taint).",
+        FLAGS_SOURCE,
+    ),
+    setting(
+        "force_reboot",
+        Kind::Bool,
+        "false",
+        "Whether a node is rebooted even if its drain fails (--force-reboot).",
+        FLAGS_SOURCE,
+    ),
+];
+
+fn plan(values: &Values) -> Plan {
+    let timeout = unless_zero(values, "drain_timeout");
+    let skip_wait = unless_zero(values, "skip_wait_for_delete_timeout");
+    let skip_wait = skip_wait.map(|after| SkipWait { after, unreachable: false });
+    let how = DrainSettings { retry: NO_DELAY, timeout, skip_wait, ..DrainSettings::new() };
+    let mut steps = vec![
+        Step::Wait(StepPhase::Premarked, values.span("drain_delay")),
+        Step::Cordon,
+        Step::Drain(Drain { how, on_deadline: OnDeadline::Fail }),
+        Step::Wait(StepPhase::Detaching, values.span("reboot_delay")),
+        Step::Transition(Transition::Reboot),
+        // After the reboot, the node's agent restarts and finds that it still holds the lock.
+        Step::Gate(node_ready(WATCHES)),
+        Step::Delay(StepPhase::Gate, LOCK_CHECK_DELAY.0, LOCK_CHECK_DELAY.1),
+        Step::Uncordon,
+        Step::Wait(StepPhase::Soak, values.span("lock_release_delay")),
+    ];
+    let taints = values.flag("prefer_no_schedule_taint");
+    if taints {
+        steps.push(Step::Untaint);
+    }
+    let drain = if values.flag("force_reboot") { Action::Ignore } else { Action::PutBack };
+    let capacity = u32::try_from(values.count("concurrency")).unwrap_or(u32::MAX);
+    let nodes = Stage {
+        together: true,
+        select: Select::All,
+        template: false,
+        premark: if taints { Premark::SoftTaint } else { Premark::None },
+        pace: Pace::Lock { capacity, period: values.span("period"), ttl: unless_zero(values, "lock_ttl") },
+        on_error: OnError {
+            drain,
+            api: Action::Retry(Span::secs(5)),
+            // A deleted node never releases the lock.
+            provision: Action::Hold,
+            ..OnError::all(Action::StopRun)
+        },
+        ..Stage::of("nodes", Groups::Everything, steps)
+    };
+    Plan { window: Some(reboot_window(values)), ..Plan::of(values.span("start"), vec![nodes]) }
+}
+
+fn reboot_window(values: &Values) -> Window {
+    let (day, opens, closes) = (Span::mins(24 * 60), values.span("start_time"), values.span("end_time"));
+    let lasts = if closes > opens { closes - opens } else { day - opens + closes };
+    Window { opens, lasts, every: day, finishes: false }
+}

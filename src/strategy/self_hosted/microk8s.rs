@@ -1,0 +1,68 @@
+//! MicroK8s: refreshes the snap on each node, which restarts all Kubernetes components on that node.
+
+use crate::config::{Entry, Setting, Values};
+use crate::strategy::entry::{StrategyEntry, Target};
+use crate::strategy::machinery::parts::{SCRIPT_LOOKS, kubectl_drain_step, node_ready, swap_as_one};
+use crate::strategy::machinery::*;
+use crate::strategy::manual::shell::{DELETE_EMPTYDIR_DATA, FORCE};
+use crate::strategy::start::START;
+use crate::world::messages::fact::StepPhase;
+
+/// The `microk8s` strategy.
+pub static MICROK8S: StrategyEntry = StrategyEntry {
+    entry: &ENTRY,
+    build: |values| Box::new(Run::new(plan(values))),
+    target: Target::Needed,
+    hides_etcd: false,
+};
+
+static ENTRY: Entry = Entry {
+    name: "microk8s",
+    about: "MicroK8s manual upgrade: drains each node, refreshes its snap and uncordons it, control-plane nodes first.",
+    details: "MicroK8s is upgraded by a snap refresh, which stops a node's datastore, API server, controllers and \
+              kubelet together and restarts them at the new version. Containers keep running. Nodes are drained with \
+              `kubectl drain`, with no timeout unless `drain_timeout` is set. rollproof simulates the dqlite \
+              datastore as etcd.\n\nNot simulated: automatic refreshes by snapd, which do not drain and can hit all \
+              nodes at once.",
+    settings: &SETTINGS,
+    sources: &[DOC, "canonical/microk8s issue 1022 (automatic snap refreshes)"],
+};
+
+const DOC: &str = "MicroK8s documentation, \"Upgrading a MicroK8s cluster\"";
+
+static SETTINGS: [Setting; 5] = [
+    START,
+    setting(
+        "drain_timeout",
+        SPAN,
+        "\"0s\"",
+        "Maximum time to drain one node (kubectl drain --timeout). 0s waits indefinitely.",
+        "kubectl pkg/cmd/drain/drain.go",
+    ),
+    FORCE,
+    DELETE_EMPTYDIR_DATA,
+    setting(
+        "refresh",
+        SPAN,
+        "\"30s\"",
+        "Time that a node takes to download the snap before its services stop.",
+        "rollproof's estimate of the time to download the MicroK8s snap",
+    ),
+];
+
+fn plan(values: &Values) -> Plan {
+    let begins =
+        || vec![Step::Cordon, kubectl_drain_step(values), Step::Wait(StepPhase::Premarked, values.span("refresh"))];
+    let ends = || {
+        let ready = Step::Gate(node_ready(SCRIPT_LOOKS));
+        vec![Step::Transition(Transition::Kubelet), ready, Step::Uncordon]
+    };
+    let stage = |name, groups, steps| Stage { template: false, ..Stage::of(name, groups, steps) };
+    Plan::of(
+        values.span("start"),
+        vec![
+            stage("control plane nodes", Groups::Masters, [begins(), vec![Step::Swap(swap_as_one())], ends()].concat()),
+            stage("workers", Groups::WorkersAsOne, [begins(), ends()].concat()),
+        ],
+    )
+}

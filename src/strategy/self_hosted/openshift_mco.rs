@@ -1,0 +1,117 @@
+//! OpenShift: the Cluster Version Operator upgrades the control plane, then the Machine Config Operator updates the
+//! MachineConfigPools.
+
+use crate::base::Span;
+use crate::config::{Entry, Kind, Setting, Values};
+use crate::strategy::drain::{Attempts, DrainSettings};
+use crate::strategy::entry::{StrategyEntry, Target};
+use crate::strategy::machinery::parts::WATCHES;
+use crate::strategy::machinery::*;
+use crate::strategy::start::START;
+use crate::world::messages::disturbance::MasterProcess;
+
+/// The `openshift-mco` strategy.
+pub static OPENSHIFT_MCO: StrategyEntry = StrategyEntry {
+    entry: &ENTRY,
+    build: |values| Box::new(Run::new(plan(values))),
+    target: Target::Needed,
+    hides_etcd: false,
+};
+
+/// The drain controller's retry schedule. Source: machine-config-operator pkg/controller/drain/drain_controller.go.
+const DRAIN_ATTEMPTS: Attempts =
+    Attempts { length: Span::secs(90), pause: Span::mins(1), slow_after: Span::mins(10), slow_pause: Span::mins(5) };
+
+/// Time from the start of a drain until an alert fires. Source: machine-config-operator
+/// pkg/controller/drain/drain_controller.go, drainTimeoutDuration.
+const DRAIN_ALERT_AFTER: Span = Span::mins(60);
+
+static ENTRY: Entry = Entry {
+    name: "openshift-mco",
+    about: "OpenShift: updates the control-plane static pods, then drains and reboots the nodes of each \
+            MachineConfigPool. Drains are retried indefinitely.",
+    details: "OpenShift's Cluster Version Operator updates etcd, kube-apiserver, kube-controller-manager and \
+         kube-scheduler in turn. Each component is updated on all control-plane nodes, one node at a time.\n\nThe \
+         control-plane and worker MachineConfigPools then update in parallel, zone by zone and oldest node first. \
+         Nodes that are not Ready count against `max_unavailable`. Each node is cordoned, drained, rebooted into the \
+         new image and uncordoned when Ready. Drain attempts last 90 s and repeat indefinitely: one minute apart for \
+         the first ten minutes, then five minutes apart. An alert fires after one hour. The etcd quorum guard allows \
+         only one control-plane node to be down at a time, regardless of `max_unavailable`.\n\nNot simulated: \
+         updating the node that runs the Machine Config Operator last.",
+    settings: &SETTINGS,
+    sources: &[
+        "openshift/machine-config-operator pkg/controller/{node,drain}",
+        "OpenShift documentation, \"Understanding OpenShift updates\"",
+    ],
+};
+
+static SETTINGS: [Setting; 4] = [
+    START,
+    setting(
+        "max_unavailable",
+        Kind::IntOrPercent,
+        "1",
+        "Maximum number of nodes in a MachineConfigPool that may be unavailable at a time (maxUnavailable). \
+         Percentages round down, to a minimum of 1.",
+        "openshift/machine-config-operator pkg/controller/node/node_controller.go",
+    ),
+    setting(
+        "paused",
+        Kind::Bool,
+        "false",
+        "Whether the worker MachineConfigPools are paused (spec.paused). If true, only control-plane nodes are \
+         upgraded.",
+        DOC,
+    ),
+    setting(
+        "reboot",
+        Kind::Bool,
+        "true",
+        "Whether the new configuration requires a node reboot. If false, only the kubelet restarts (node disruption \
+         policy).",
+        DOC,
+    ),
+];
+
+const DOC: &str = "openshift/machine-config-operator docs/MachineConfigController.md";
+
+pub(in crate::strategy) fn plan(values: &Values) -> Plan {
+    let rolled = |process: MasterProcess| {
+        let swap = Swap {
+            processes: vec![process],
+            together: false,
+            one_process: false,
+            every: WATCHES,
+            deadline: None,
+            rollback: false,
+        };
+        let whole = Gate::of(vec![Condition::ControlPlane], WATCHES);
+        let steps = vec![Step::Gate(whole.clone()), Step::Swap(swap), Step::Gate(whole)];
+        Stage { template: false, ..Stage::of(process.name(), Groups::Masters, steps) }
+    };
+    let how = DrainSettings { attempts: Some(DRAIN_ATTEMPTS), alert: Some(DRAIN_ALERT_AFTER), ..DrainSettings::new() };
+    let restart = if values.flag("reboot") { Transition::Upgrade } else { Transition::Kubelet };
+    let steps = vec![
+        Step::Taint,
+        Step::Cordon,
+        Step::QuorumGuard,
+        Step::Drain(Drain { how, on_deadline: OnDeadline::Fail }),
+        Step::Transition(restart),
+        Step::Gate(Gate::of(vec![Condition::NodeReady, Condition::StaticPods], WATCHES)),
+        Step::Uncordon,
+        Step::Untaint,
+    ];
+    let pools = if values.flag("paused") { Groups::Masters } else { Groups::All };
+    let pools = Stage {
+        skips_gone: true,
+        together: true,
+        template: false,
+        order: Order::Zones,
+        pace: Pace::Window { most: Amount::down(values.int_or_percent("max_unavailable")), brake: true },
+        on_error: OnError::retries(Span::mins(1)),
+        ..Stage::of("machine config pools", pools, steps)
+    };
+    let mut stages: Vec<Stage> = MasterProcess::ALL.map(rolled).into();
+    stages.push(pools);
+    Plan::of(values.span("start"), stages)
+}

@@ -1,0 +1,141 @@
+//! Rancher's provisioning of RKE2 and K3s clusters, whose planner upgrades nodes in place.
+
+use crate::base::{IntOrPercent, Span};
+use crate::config::{Entry, Kind, Setting, Values};
+use crate::strategy::drain::DrainSettings;
+use crate::strategy::entry::{StrategyEntry, Target};
+use crate::strategy::machinery::parts::{NO_DELAY, WATCHES, controllers_attempts, swap_as_one};
+use crate::strategy::machinery::*;
+use crate::strategy::start::START;
+use crate::world::messages::fact::StepPhase;
+
+/// The `rancher` strategy.
+pub static RANCHER: StrategyEntry = StrategyEntry {
+    entry: &ENTRY,
+    build: |values| Box::new(Run::new(plan(values))),
+    target: Target::Needed,
+    hides_etcd: false,
+};
+
+static ENTRY: Entry = Entry {
+    name: "rancher",
+    about: "Rancher provisioning (RKE2, K3s): upgrades control-plane nodes one at a time, then workers, all in place. \
+            Does not drain by default.",
+    details: "Rancher upgrades control-plane nodes one at a time, because they all have the etcd role. Workers follow, \
+         `worker_concurrency` at a time across all node pools. An agent on each node installs the new version and \
+         restarts the service; containers keep running. On a K3s control-plane node, all components run in one \
+         process and restart together. On RKE2, the static pods whose version changes are replaced \
+         together.\n\nUnless `drain` is set, nodes are not even cordoned. With `drain`, each node is cordoned and \
+         drained first. A drain that times out is retried indefinitely; meanwhile the node stays cordoned and counts \
+         against the concurrency limit.\n\nNot simulated: drain hooks and Windows nodes.",
+    settings: &SETTINGS,
+    sources: &[
+        "rancher/rancher pkg/capr/planner/planner.go: fullReconcile, calculateConcurrency",
+        "rancher/rancher pkg/capr/planner/drain.go: drain",
+        DRAIN_SOURCE,
+    ],
+};
+
+const STRATEGY_SOURCE: &str = "rancher/rancher pkg/apis/rke.cattle.io/v1, ClusterUpgradeStrategy";
+const DASHBOARD_SOURCE: &str =
+    "rancher/dashboard shell/edit/provisioning.cattle.io.cluster/tabs/upgrade/DrainOptions.vue";
+const DRAIN_SOURCE: &str = "rancher/rancher pkg/controllers/capr/machinedrain/machinedrain.go: getHelper";
+
+static SETTINGS: [Setting; 9] = [
+    START,
+    setting(
+        "distribution",
+        Kind::Choice(&["rke2", "k3s"]),
+        "\"rke2\"",
+        "Kubernetes distribution that the nodes run.",
+        STRATEGY_SOURCE,
+    ),
+    setting(
+        "worker_concurrency",
+        Kind::IntOrPercent,
+        "1",
+        "Number of worker nodes upgraded at a time (workerConcurrency). Percentages round up. 0 upgrades all workers \
+         at once.",
+        STRATEGY_SOURCE,
+    ),
+    setting(
+        "drain",
+        Kind::Bool,
+        "false",
+        "Whether nodes are cordoned and drained before they are upgraded (drainOptions.enabled).",
+        STRATEGY_SOURCE,
+    ),
+    setting(
+        "drain_timeout",
+        SPAN,
+        "\"2m\"",
+        "Maximum duration of one attempt to drain a node (drainOptions.timeout). 0s means 10 minutes.",
+        DASHBOARD_SOURCE,
+    ),
+    setting(
+        "own_grace",
+        Kind::Bool,
+        "true",
+        "Whether drained pods get their own termination grace period (gracePeriod: -1). If false, the grace period \
+         is 0, as when the Cluster object omits the field: the drain does not wait for preStop hooks, and up to \
+         Kubernetes 1.21 they do not run.",
+        DASHBOARD_SOURCE,
+    ),
+    setting(
+        "force",
+        Kind::Bool,
+        "false",
+        "Whether the drain may remove pods that have no controller (drainOptions.force). If false, a node with such \
+         pods cannot be drained.",
+        DASHBOARD_SOURCE,
+    ),
+    setting(
+        "delete_emptydir_data",
+        Kind::Bool,
+        "true",
+        "Whether the drain may evict pods that use emptyDir volumes (drainOptions.deleteEmptyDirData).",
+        DASHBOARD_SOURCE,
+    ),
+    setting(
+        "install",
+        SPAN,
+        "\"60s\"",
+        "Time that the agent on a node takes to install the new version.",
+        "rollproof's estimate of the time to install a new RKE2 or K3s version on a node",
+    ),
+];
+
+fn plan(values: &Values) -> Plan {
+    let back = Gate::of(vec![Condition::NodeReady, Condition::StaticPods], WATCHES);
+    let (mut before, mut after) = (Vec::new(), vec![Step::Transition(Transition::Kubelet), Step::Gate(back)]);
+    if values.flag("drain") {
+        before.extend([Step::Cordon, Step::Drain(drain_config(values))]);
+        after.push(Step::Uncordon);
+    }
+    before.push(Step::Wait(StepPhase::Transition, values.span("install")));
+    let swap = Step::Swap(Swap { one_process: values.choice("distribution") == "k3s", ..swap_as_one() });
+    let master = [before.clone(), vec![swap], after.clone()].concat();
+    let worker = [before, after].concat();
+    let concurrency = values.int_or_percent("worker_concurrency");
+    let most = if is_zero(concurrency) { IntOrPercent::Percent(100) } else { concurrency };
+    let stage = |name, groups, steps| {
+        let stage = Stage::of(name, groups, steps);
+        Stage { template: false, skips_gone: true, on_error: OnError::retries(WATCHES), ..stage }
+    };
+    let workers = stage("workers", Groups::WorkersAsOne, worker);
+    let workers = Stage { pace: Pace::Window { most: Amount::up(most), brake: true }, ..workers };
+    Plan::of(values.span("start"), vec![stage("control plane", Groups::Masters, master), workers])
+}
+
+fn drain_config(values: &Values) -> Drain {
+    let timeout = unless_zero(values, "drain_timeout").unwrap_or(Span::mins(10));
+    let how = DrainSettings {
+        retry: NO_DELAY,
+        attempts: Some(controllers_attempts(timeout)),
+        grace: (!values.flag("own_grace")).then_some(Span::ZERO),
+        force: values.flag("force"),
+        delete_emptydir_data: values.flag("delete_emptydir_data"),
+        ..DrainSettings::new()
+    };
+    Drain { how, on_deadline: OnDeadline::Fail }
+}

@@ -1,0 +1,176 @@
+//! Rancher's system-upgrade-controller: one Plan for the K3s servers, one for the agents, and an upgrade Job for each
+//! node.
+
+use crate::base::Span;
+use crate::config::{Entry, Kind, Setting, Values};
+use crate::strategy::drain::{Attempts, DrainSettings, SkipWait};
+use crate::strategy::entry::{StrategyEntry, Target};
+use crate::strategy::machinery::parts::{WATCHES, node_ready, swap_as_one};
+use crate::strategy::machinery::*;
+use crate::strategy::start::START;
+use crate::world::messages::fact::StepPhase;
+
+/// The `system-upgrade-controller` strategy.
+pub static SYSTEM_UPGRADE_CONTROLLER: StrategyEntry = StrategyEntry {
+    entry: &ENTRY,
+    build: |values| Box::new(Run::new(plan(values))),
+    target: Target::Needed,
+    hides_etcd: false,
+};
+
+/// Retry schedule of a Job's failed pods, whose backoff doubles from 10 s to 6 min. Estimate: 10 s at first, and 6 min
+/// once 5 min have passed. Source: kubernetes pkg/controller/job/job_controller.go, DefaultJobPodFailureBackOff.
+const JOB_BACKOFF: Attempts =
+    Attempts { length: Span::ZERO, pause: Span::secs(10), slow_after: Span::mins(5), slow_pause: Span::mins(6) };
+
+static ENTRY: Entry = Entry {
+    name: "system-upgrade-controller",
+    about: "Rancher system-upgrade-controller: runs Jobs that upgrade K3s servers and then agents in place. Containers \
+            keep running during the restart.",
+    details: "The system-upgrade-controller upgrades K3s servers one at a time by default. Each is cordoned but not \
+         drained, and all its components restart together at the new version. Agents are upgraded two at a time by \
+         default, across all node pools, in an order given by a hash of their names. They are drained if `drain` is \
+         set.\n\nThe agent Plan starts together with the server Plan. Its first Jobs wait for the servers, and that \
+         wait counts against their deadline. A Plan's window restricts only when it may start; a started Plan runs \
+         to completion.\n\nA failed Job pod is retried until the Job's deadline. The Job then fails, and the node \
+         stays cordoned and keeps its concurrency slot. With `on_failure = \"retry_after_ttl\"`, the node is retried \
+         after the failed Job has been cleaned up. The controller checks only the Job's result, not the health of \
+         the cluster.",
+    settings: &SETTINGS,
+    sources: &[
+        "rancher/system-upgrade-controller pkg/upgrade/{plan,job}",
+        "rancher/system-upgrade-controller pkg/upgrade/handle_upgrade.go: Spec.Window, Status.Applying",
+        "rancher/system-upgrade-controller examples/k3s-upgrade.yaml",
+        "k3s-io/k3s-upgrade scripts/upgrade.sh: prepare",
+    ],
+};
+
+const EXAMPLE_SOURCE: &str = "rancher/system-upgrade-controller examples/k3s-upgrade.yaml";
+const WINDOW_SOURCE: &str = "rancher/system-upgrade-controller pkg/apis/upgrade.cattle.io/v1/types.go, TimeWindowSpec";
+const MANIFEST_SOURCE: &str = "rancher/system-upgrade-controller manifests/system-upgrade-controller.yaml";
+
+static SETTINGS: [Setting; 13] = [
+    START,
+    count(
+        "server_concurrency",
+        (1, 9),
+        "1",
+        "nodes",
+        "Number of K3s server nodes upgraded at a time (concurrency of the server Plan).",
+        EXAMPLE_SOURCE,
+    ),
+    count(
+        "agent_concurrency",
+        (1, 5000),
+        "2",
+        "nodes",
+        "Number of K3s agent nodes upgraded at a time (concurrency of the agent Plan).",
+        EXAMPLE_SOURCE,
+    ),
+    setting(
+        "drain",
+        Kind::Bool,
+        "true",
+        "Whether K3s agent nodes are drained before they are upgraded. If false, they are only cordoned.",
+        EXAMPLE_SOURCE,
+    ),
+    setting(
+        "drain_timeout",
+        SPAN,
+        "\"0s\"",
+        "Maximum duration of one attempt to drain a node (drain.timeout). 0s means no timeout.",
+        "rancher/system-upgrade-controller pkg/apis/upgrade.cattle.io/v1/types.go, DrainSpec",
+    ),
+    setting(
+        "drain_disable_eviction",
+        Kind::Bool,
+        "false",
+        "Whether the drain deletes pods instead of evicting them, which bypasses PodDisruptionBudgets \
+         (drain.disableEviction).",
+        "rancher/system-upgrade-controller pkg/apis/upgrade.cattle.io/v1/types.go, DrainSpec",
+    ),
+    setting(
+        "skip_wait_for_delete_timeout",
+        SPAN,
+        "\"60s\"",
+        "Time after a pod's deletion at which the drain stops waiting for it (drain.skipWaitForDeleteTimeout). 0s \
+         waits for every pod.",
+        EXAMPLE_SOURCE,
+    ),
+    setting(
+        "job_active_deadline",
+        SPAN,
+        "\"15m\"",
+        "Maximum duration of a node's upgrade Job, regardless of its backoff limit (activeDeadlineSeconds). 0s means \
+         no deadline.",
+        MANIFEST_SOURCE,
+    ),
+    window_opens("window_start", WINDOW_SOURCE),
+    window_lasts("window_duration", WINDOW_SOURCE),
+    setting(
+        "install",
+        SPAN,
+        "\"30s\"",
+        "Time that an upgrade Job takes to install the new K3s binary on its node.",
+        "rollproof's estimate of the time to install the K3s binary on a node",
+    ),
+    setting(
+        "on_failure",
+        Kind::Choice(&["slot_blocked", "retry_after_ttl"]),
+        "\"slot_blocked\"",
+        "Action when a node's upgrade Job fails: `slot_blocked` keeps the node's concurrency slot occupied \
+         indefinitely; `retry_after_ttl` retries the node after `ttl_after_finished`.",
+        "rancher/system-upgrade-controller pkg/upgrade/handle_batch.go; retry_after_ttl is inferred from the code",
+    ),
+    setting(
+        "ttl_after_finished",
+        SPAN,
+        "\"15m\"",
+        "Time after which a finished upgrade Job is deleted (ttlSecondsAfterFinished).",
+        MANIFEST_SOURCE,
+    ),
+];
+
+fn plan(values: &Values) -> Plan {
+    let deadline = unless_zero(values, "job_active_deadline");
+    let swap = Swap { deadline, ..swap_as_one() };
+    let install = Step::Wait(StepPhase::Transition, values.span("install"));
+    let back = Gate { deadline, ..node_ready(WATCHES) };
+    let in_place = [install, Step::Transition(Transition::Kubelet), Step::Gate(back), Step::Uncordon];
+    let mut server = vec![Step::Cordon, Step::Swap(swap)];
+    server.extend(in_place.clone());
+    let mut agent = vec![Step::Cordon];
+    if values.flag("drain") {
+        // A failed drain fails the Job's pod, and the next pod resumes the drain, until the Job's deadline.
+        let attempts = unless_zero(values, "drain_timeout").map(|length| Attempts { length, ..JOB_BACKOFF });
+        let skip_wait = unless_zero(values, "skip_wait_for_delete_timeout");
+        let how = DrainSettings {
+            timeout: deadline,
+            attempts,
+            past_budgets: values.flag("drain_disable_eviction"),
+            skip_wait: skip_wait.map(|after| SkipWait { after, unreachable: false }),
+            ..DrainSettings::new()
+        };
+        agent.push(Step::Drain(Drain { how, on_deadline: OnDeadline::Fail }));
+    }
+    agent.extend(in_place);
+    let failed = match values.choice("on_failure") {
+        "retry_after_ttl" => Action::Retry(values.span("ttl_after_finished").max(Span::secs(1))),
+        _ => Action::Hold,
+    };
+    let stage = |name, groups, steps, most: &str| {
+        let most = Amount::count(u32::try_from(values.count(most)).unwrap_or(u32::MAX));
+        let on_error = OnError { api: Action::Retry(Span::secs(5)), ..OnError::all(failed) };
+        let limit = deadline.map(|span| Limit { span, waited: true });
+        let stage = Stage { template: false, order: Order::Hash, on_error, ..Stage::of(name, groups, steps) };
+        Stage { limit, skips_gone: true, ..stage.at_once(most) }
+    };
+    let agents = stage("agents", Groups::WorkersAsOne, agent, "agent_concurrency");
+    let stages = vec![
+        stage("servers", Groups::Masters, server, "server_concurrency"),
+        // The first agent Jobs were started together with the server Jobs, in the same window.
+        Stage { any_time: true, ..agents },
+    ];
+    let window = daily_window(values, "window_start", "window_duration", true);
+    Plan { window, ..Plan::of(values.span("start"), stages) }
+}

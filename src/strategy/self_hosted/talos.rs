@@ -1,0 +1,213 @@
+//! Talos upgrades: Kubernetes one component at a time without reboots, and the operating system one node at a time with
+//! a reboot.
+
+use crate::base::Span;
+use crate::config::{Entry, Kind, Setting, Values};
+use crate::strategy::drain::DrainSettings;
+use crate::strategy::entry::{StrategyEntry, Target};
+use crate::strategy::machinery::parts::{SERVERS, WATCHES, node_ready};
+use crate::strategy::machinery::*;
+use crate::strategy::start::START;
+use crate::world::messages::fact::StepPhase;
+
+/// The `talos-k8s` strategy: `talosctl upgrade-k8s`.
+pub static TALOS_K8S: StrategyEntry = StrategyEntry {
+    entry: &K8S_ENTRY,
+    build: |values| Box::new(Run::new(kubernetes_upgrade_plan(values))),
+    target: Target::Needed,
+    hides_etcd: false,
+};
+
+/// The `talos-os` strategy: `talosctl upgrade`.
+pub static TALOS_OS: StrategyEntry = StrategyEntry {
+    entry: &OS_ENTRY,
+    build: |values| Box::new(Run::new(os_upgrade_plan(values))),
+    target: Target::Ignored,
+    hides_etcd: false,
+};
+
+/// The `talos-os-1.12` strategy: `talosctl upgrade` in Talos 1.12 and earlier.
+pub static TALOS_OS_1_12: StrategyEntry = StrategyEntry {
+    entry: &OS_1_12_ENTRY,
+    build: |values| Box::new(Run::new(os_upgrade_plan(values))),
+    target: Target::Ignored,
+    hides_etcd: false,
+};
+
+static K8S_ENTRY: Entry = Entry {
+    name: "talos-k8s",
+    about: "talosctl upgrade-k8s: upgrades each control-plane component on all nodes in turn, then every kubelet. Does \
+            not drain nodes.",
+    details: "`talosctl upgrade-k8s` pulls the images, then patches kube-apiserver on one control-plane node at a \
+              time. Each pod must become Ready within `static_pod_wait`. It does the same for kube-controller-manager \
+              and then kube-scheduler, so no component is ever newer than an API server it may connect \
+              to.\n\nKubelets then restart one at a time, control-plane nodes first, while pods keep running. Each \
+              node must be Ready at the new version within `kubelet_wait`. The first error stops the command, and \
+              nothing is rolled back. etcd is not upgraded.",
+    settings: &K8S_SETTINGS,
+    sources: &[
+        "siderolabs/talos pkg/cluster/kubernetes/{talos_managed,kubelet}.go",
+        "siderolabs/talos cmd/talosctl/cmd/talos/upgrade-k8s.go",
+    ],
+};
+
+const UPGRADE_K8S_SOURCE: &str = "siderolabs/talos cmd/talosctl/cmd/talos/upgrade-k8s.go";
+const TALOS_MANAGED_SOURCE: &str = "siderolabs/talos pkg/cluster/kubernetes/talos_managed.go";
+
+static K8S_SETTINGS: [Setting; 5] = [
+    START,
+    setting(
+        "upgrade_kubelet",
+        Kind::Bool,
+        "true",
+        "Whether kubelets are upgraded after the control-plane components (--upgrade-kubelet).",
+        UPGRADE_K8S_SOURCE,
+    ),
+    setting(
+        "pre_pull",
+        SPAN,
+        "\"1m\"",
+        "Time taken to pull all images before the upgrade starts. 0s skips the pre-pull.",
+        UPGRADE_K8S_SOURCE,
+    ),
+    setting(
+        "static_pod_wait",
+        SPAN,
+        "\"5m\"",
+        "Maximum time for an upgraded static pod to become Ready.",
+        TALOS_MANAGED_SOURCE,
+    ),
+    setting(
+        "kubelet_wait",
+        SPAN,
+        "\"3m\"",
+        "Maximum time for a node to report the new kubelet version, checked every 10 s.",
+        "siderolabs/talos pkg/cluster/kubernetes/kubelet.go",
+    ),
+];
+
+static OS_ENTRY: Entry = Entry {
+    name: "talos-os",
+    about: "talosctl upgrade: installs a new Talos image, then drains and reboots each node in turn. Does not change \
+            the Kubernetes version.",
+    details: "`talosctl upgrade` upgrades control-plane nodes, then workers, `nodes_at_once` at a time. The image is \
+         installed, talosctl drains the node, and the node reboots. A failed drain aborts the upgrade before the \
+         reboot and leaves the node cordoned.\n\netcd health is not checked: a control-plane node reboots even if \
+         another member is down, which can break quorum. Up to Talos 1.12 (`talos-os-1.12`, or `legacy = true`), the \
+         command aborts unless every etcd member is healthy. etcd leadership is not moved before a reboot.",
+    settings: &OS_SETTINGS,
+    sources: OS_SOURCES,
+};
+
+static OS_1_12_ENTRY: Entry = Entry {
+    name: "talos-os-1.12",
+    about: "talosctl upgrade up to Talos 1.12: requires healthy etcd, then each node drains itself and reboots even if \
+            the drain fails.",
+    details: "Up to Talos 1.12, `talosctl upgrade` works like the talos-os strategy, but the upgrade of a \
+              control-plane node aborts if any etcd member is unhealthy or if etcd has exactly two members. This \
+              check does not account for nodes that are upgraded in parallel. Each node drains itself for at most \
+              five minutes, with a termination grace period of 60 s, and reboots even if the drain fails.",
+    settings: &OS_1_12_SETTINGS,
+    sources: OS_SOURCES,
+};
+
+const OS_SOURCES: &[&str] = &[
+    "siderolabs/talos cmd/talosctl/cmd/talos/upgrade.go: upgradeViaLifecycleService, upgradeLegacy",
+    "siderolabs/talos internal/app/lifecycle/lifecycle.go: Upgrade",
+    "siderolabs/talos internal/app/machined/internal/server/v1alpha1/v1alpha1_server.go: Upgrade, Reboot",
+    "siderolabs/talos internal/pkg/etcd/etcd.go: ValidateForUpgrade",
+    "siderolabs/talos pkg/kubernetes/kubernetes.go",
+];
+
+const UPGRADE_SOURCE: &str = "siderolabs/talos cmd/talosctl/cmd/talos/upgrade.go";
+
+static OS_SETTINGS: [Setting; 6] = os_settings("false");
+static OS_1_12_SETTINGS: [Setting; 6] = os_settings("true");
+
+const fn os_settings(legacy: &'static str) -> [Setting; 6] {
+    [
+        START,
+        setting(
+            "drain",
+            Kind::Bool,
+            "true",
+            "Whether each node is drained before it reboots (--drain).",
+            UPGRADE_SOURCE,
+        ),
+        setting("drain_timeout", SPAN, "\"5m\"", "Maximum time to drain one node (--drain-timeout).", UPGRADE_SOURCE),
+        setting(
+            "legacy",
+            Kind::Bool,
+            legacy,
+            "Whether to use the upgrade procedure of Talos 1.12 and earlier (--legacy): every etcd member must be \
+             healthy, and a node reboots even if its drain fails.",
+            UPGRADE_SOURCE,
+        ),
+        setting(
+            "install",
+            SPAN,
+            "\"1m\"",
+            "Time that a node takes to pull and install the Talos image.",
+            "rollproof's estimate of the time to pull and install the Talos image",
+        ),
+        count(
+            "nodes_at_once",
+            (1, 5000),
+            "1",
+            "nodes",
+            "Number of nodes passed to one `talosctl upgrade` command, which upgrades them in parallel.",
+            UPGRADE_SOURCE,
+        ),
+    ]
+}
+
+fn kubernetes_upgrade_plan(values: &Values) -> Plan {
+    let deadline = unless_zero(values, "static_pod_wait");
+    let mut stages: Vec<Stage> = SERVERS
+        .map(|process| {
+            let swap = Swap {
+                processes: vec![process],
+                together: false,
+                one_process: false,
+                every: WATCHES,
+                deadline,
+                rollback: false,
+            };
+            Stage { template: false, ..Stage::of(process.name(), Groups::Masters, vec![Step::Swap(swap)]) }
+        })
+        .into();
+    stages[0].steps.insert(0, Step::Gate(Gate::of(vec![Condition::ControlPlane], WATCHES)));
+    stages[0].delay = values.span("pre_pull");
+    if values.flag("upgrade_kubelet") {
+        let shown = node_ready(Span::secs(10)).within(values.span("kubelet_wait"));
+        let steps =
+            vec![Step::Gate(node_ready(Span::secs(10))), Step::Transition(Transition::Kubelet), Step::Gate(shown)];
+        stages.push(Stage { template: false, ..Stage::of("kubelets", Groups::All, steps) });
+    }
+    Plan::of(values.span("start"), stages)
+}
+
+fn os_upgrade_plan(values: &Values) -> Plan {
+    let legacy = values.flag("legacy");
+    let timeout = unless_zero(values, "drain_timeout");
+    let grace = legacy.then_some(Span::secs(60));
+    let how = DrainSettings { timeout, grace, ..DrainSettings::new() };
+    let on_deadline = if legacy { OnDeadline::GoOn } else { OnDeadline::Fail };
+    let mut node = vec![Step::Wait(StepPhase::Premarked, values.span("install"))];
+    if values.flag("drain") {
+        node.extend([Step::Cordon, Step::Drain(Drain { how, on_deadline })]);
+    }
+    let back = Gate::of(vec![Condition::NodeReady, Condition::StaticPods], WATCHES);
+    node.extend([Step::Transition(Transition::Reboot), Step::Gate(back), Step::Uncordon]);
+    let whole = Gate { deadline: Some(Span::ZERO), ..Gate::of(vec![Condition::EtcdSpare], WATCHES) };
+    let mut master = if legacy { vec![Step::Gate(whole)] } else { Vec::new() };
+    master.extend(node.clone());
+    let most = Amount::count(u32::try_from(values.count("nodes_at_once")).unwrap_or(u32::MAX));
+    let drain = if legacy { Action::Ignore } else { Action::StopRun };
+    let stage = |name, groups, steps| {
+        let on_error = OnError { drain, ..OnError::all(Action::StopRun) };
+        Stage { template: false, select: Select::All, on_error, ..Stage::of(name, groups, steps) }.at_once(most)
+    };
+    let stages = vec![stage("masters", Groups::Masters, master), stage("workers", Groups::Workers, node)];
+    Plan::of(values.span("start"), stages)
+}

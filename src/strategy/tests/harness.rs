@@ -1,0 +1,572 @@
+//! Test harness for strategies: an API store, instances that obey commands after fixed delays, and a driver that honors
+//! [`Wait`]. There are no controllers; tests simulate their effects.
+
+use crate::base::{Id, IdVec, IntOrPercent, Span, Time, Version};
+use crate::engine::Draws;
+use crate::strategy::actor::{Actor, NotYet, Orders, Wait};
+use crate::world::ids::{BudgetId, MasterId, NodeId, PodId, PoolId, SetId, ZoneId};
+use crate::world::messages::command::{Answer, Command, NodeProcess};
+use crate::world::messages::disturbance::MasterProcess;
+use crate::world::messages::fact::Unit;
+use crate::world::messages::reported::{Goal, Instance, MemberList, Reported, StaticPod};
+use crate::world::purpose::Purpose;
+use crate::world::spec::Spec;
+use crate::world::store::{ApiError, Change, NodeObject, NodeReady, Phase, Store};
+use crate::world::tables::instance_index::InstanceIndex;
+use crate::world::testkit::small_spec;
+
+/// Latency of an API request.
+const API_LATENCY: Span = Span::millis(10);
+/// Time from an instance's termination until its replacement is launched.
+const LAUNCH_DELAY: Span = Span::secs(40);
+/// Time from an instance's launch until its node registers.
+const BOOT_TIME: Span = Span::secs(60);
+/// Time from a node's registration until it is Ready.
+const READY_DELAY: Span = Span::secs(10);
+/// Time from a control-plane node becoming Ready until its static pods are Ready.
+const STATIC_POD_DELAY: Span = Span::secs(5);
+/// Limit on calls to the actor, to catch infinite loops. No test needs this many.
+const MAX_ACTOR_CALLS: u64 = 20_000;
+
+type ScheduledAction = Box<dyn FnOnce(&mut Harness)>;
+
+pub(crate) struct Harness {
+    pub(crate) now: Time,
+    pub(crate) spec: Spec,
+    pub(crate) store: Store,
+    pub(crate) instances: IdVec<NodeId, Instance>,
+    pub(crate) static_pods: Vec<[StaticPod; 4]>,
+    /// The etcd member list, which membership tests modify directly.
+    pub(crate) members: MemberList,
+    /// Net number of instances added to each node pool.
+    grown: IdVec<PoolId, i32>,
+    /// Bitmask of the control-plane nodes registered with the API load balancer.
+    balanced: u64,
+    draws: Draws,
+    pub(crate) api: Result<(), ApiError>,
+    /// Time from a pod's deletion until its object is gone.
+    pub(crate) leave: Span,
+    /// If true, calls the actor at every poll even when nothing has changed, as the real tools do.
+    pub(crate) eager: bool,
+    /// If true, new or restarted nodes and upgraded static pods never become Ready.
+    pub(crate) broken_image: bool,
+    /// If true, new instances never register as nodes.
+    pub(crate) broken_boot: bool,
+    pub(crate) actor: Box<dyn Actor>,
+    /// Number of times the tool has been restarted. Responses to earlier processes are dropped.
+    process: u32,
+    pub(crate) wait: Wait,
+    /// Number of calls to the actor so far.
+    pub(crate) calls: u64,
+    pub(crate) log: Vec<(Time, String)>,
+    pub(crate) ended: Option<(Time, Result<(), String>)>,
+    pub(crate) orders: Orders,
+    changed: bool,
+    template: Version,
+    answers: Vec<Answer>,
+    happenings: Vec<(Time, u64, ScheduledAction)>,
+    sequence: u64,
+}
+
+/// Returns a spec with `masters` control-plane nodes and one pool of `workers` workers.
+pub(crate) fn spec(masters: u32, workers: u32) -> Spec {
+    let mut spec = small_spec();
+    spec.control_plane.replicas = masters;
+    spec.pools[PoolId(0)].count = workers;
+    spec.pools[PoolId(1)].count = 0;
+    spec
+}
+
+pub(crate) fn secs(seconds: u64) -> Time {
+    Time::ZERO + Span::secs(seconds)
+}
+
+impl Harness {
+    /// Creates a cluster in which all nodes are registered and Ready, with no pods.
+    pub(crate) fn new(spec: Spec, actor: Box<dyn Actor>) -> Harness {
+        let mut stage = Harness {
+            now: Time::ZERO,
+            store: Store::new(&spec),
+            instances: IdVec::new(),
+            static_pods: vec![
+                [StaticPod { version: spec.control_plane.from, ready: true, runs: true }; 4];
+                spec.control_plane.replicas as usize
+            ],
+            members: MemberList::of(spec.control_plane.replicas),
+            grown: spec.pools.iter().map(|_| 0).collect(),
+            balanced: u64::MAX,
+            draws: Draws::new(1, Purpose::COUNT),
+            api: Ok(()),
+            leave: Span::secs(12),
+            eager: false,
+            broken_image: false,
+            broken_boot: false,
+            actor,
+            process: 0,
+            wait: Wait::until(Time::ZERO),
+            calls: 0,
+            log: Vec::new(),
+            ended: None,
+            orders: Orders::default(),
+            changed: false,
+            template: spec.control_plane.from,
+            answers: Vec::new(),
+            happenings: Vec::new(),
+            sequence: 0,
+            spec,
+        };
+        for master in 0..stage.spec.control_plane.replicas {
+            stage.add_instance(None, Some(MasterId(master)), master, format!("master-{}", master + 1));
+        }
+        for pool in stage.spec.pools.ids() {
+            for slot in 0..stage.spec.pools[pool].count {
+                let label = format!("{}-{}", stage.spec.pools[pool].name, slot + 1);
+                stage.add_instance(Some(pool), None, slot, label);
+            }
+        }
+        for node in stage.instances.ids() {
+            stage.register_node(node);
+            stage.set_node_ready(node, NodeReady::True);
+        }
+        stage
+    }
+
+    fn add_instance(&mut self, pool: Option<PoolId>, master: Option<MasterId>, slot: u32, label: String) -> NodeId {
+        let version = self.template;
+        self.store.add_machine(NodeObject::unregistered());
+        let zones = pool.map_or(self.spec.control_plane.zones, |pool| self.spec.pools[pool].zones);
+        let (zone, detached, running) = (ZoneId(slot % zones.max(1)), false, true);
+        self.instances.push(Instance { pool, master, slot, zone, version, detached, running, label })
+    }
+    pub(crate) fn node_named(&self, label: &str) -> NodeId {
+        self.instances.entries().find(|(_, machine)| machine.label == label).expect("a machine of this label").0
+    }
+    pub(crate) fn apply(&mut self, change: &Change) -> Result<(), ApiError> {
+        let result = self.store.apply(change, self.now).map(|_| ());
+        self.changed |= result.is_ok();
+        result
+    }
+    fn register_node(&mut self, node: NodeId) {
+        let version = self.instances[node].version;
+        self.apply(&Change::RegisterNode { node, version }).expect("a node may register");
+    }
+    pub(crate) fn set_node_ready(&mut self, node: NodeId, ready: NodeReady) {
+        self.apply(&Change::NodeStatus { node, ready }).expect("the node exists");
+        if ready == NodeReady::True {
+            let (no_schedule, no_execute) = (false, false);
+            self.apply(&Change::NodeTaints { node, no_schedule, no_execute }).expect("the node exists");
+        }
+    }
+    /// Creates a running, Ready pod of the workload `web` on the named node.
+    pub(crate) fn add_pod_on(&mut self, label: &str) -> PodId {
+        let pod = PodId::from_index(self.store.pods().len());
+        let node = self.node_named(label);
+        for change in [
+            Change::CreatePod { set: SetId(0) },
+            Change::Bind { pod, node },
+            Change::PodStatus { pod, phase: Phase::Running, ready: true },
+        ] {
+            self.apply(&change).expect("a pod of web");
+        }
+        pod
+    }
+    /// Sets `disruptionsAllowed` in the status of `web`'s PodDisruptionBudget, as the disruption controller would.
+    pub(crate) fn allow_disruptions(&mut self, allowed: u32) {
+        let budget = BudgetId(0);
+        let known = self.store.budgets().since(budget);
+        let disrupted = Vec::new();
+        let change = Change::BudgetStatus { budget, allowed, healthy: 3, desired: 2, expected: 3, disrupted, known };
+        self.apply(&change).expect("nobody else writes it");
+    }
+    /// Makes the API server available (`Ok`), or makes every request fail with the given error.
+    pub(crate) fn set_api(&mut self, api: Result<(), ApiError>) {
+        self.api = api;
+        self.changed = true;
+    }
+    /// Sets the readiness of all static pods on a control-plane node.
+    pub(crate) fn set_static_pods_ready(&mut self, master: MasterId, ready: bool) {
+        for pod in &mut self.static_pods[master.index()] {
+            pod.ready = ready;
+        }
+        self.changed = true;
+    }
+    /// Schedules `script` to run at time `at`.
+    pub(crate) fn schedule(&mut self, at: Time, script: impl FnOnce(&mut Harness) + 'static) {
+        self.sequence += 1;
+        self.happenings.push((at, self.sequence, Box::new(script)));
+    }
+
+    /// Runs until `limit` or until the actor finishes.
+    pub(crate) fn run_until(&mut self, limit: Time) {
+        loop {
+            let polled = self.next_poll();
+            let happening = self.happenings.iter().map(|(at, order, _)| (*at, *order)).min();
+            let call = [polled, self.wait.alarm.map(|alarm| alarm.max(self.now))].into_iter().flatten().min();
+            let next = [happening.map(|(at, _)| at), call].into_iter().flatten().min();
+            let Some(next) = next.filter(|next| *next <= limit && self.ended.is_none()) else {
+                self.now = if self.ended.is_none() { limit } else { self.now };
+                return;
+            };
+            self.now = next;
+            if let Some((at, order)) = happening.filter(|(at, _)| *at == next) {
+                let index = self.happenings.iter().position(|(a, o, _)| (*a, *o) == (at, order)).expect("just seen");
+                let (_, _, script) = self.happenings.swap_remove(index);
+                script(self);
+                if self.answers.is_empty() {
+                    continue;
+                }
+            }
+            self.call_actor();
+        }
+    }
+
+    /// Runs all remaining scheduled events, such as pending launches, after the actor has finished.
+    pub(crate) fn run_remaining_events(&mut self) {
+        while let Some(index) =
+            (0..self.happenings.len()).min_by_key(|at| (self.happenings[*at].0, self.happenings[*at].1))
+        {
+            let (at, _, script) = self.happenings.swap_remove(index);
+            self.now = self.now.max(at);
+            script(self);
+        }
+    }
+
+    /// Returns the individual reasons for waiting that the actor gave in its last call.
+    pub(crate) fn wait_reasons(&self) -> Vec<NotYet> {
+        self.orders.blocked.iter().flat_map(NotYet::each).cloned().collect()
+    }
+
+    fn next_poll(&self) -> Option<Time> {
+        let polls = self.wait.looks();
+        match (self.changed, self.eager) {
+            (true, _) => polls.map(|(poll, _)| poll.from(self.now)).min(),
+            (false, true) => polls.map(|(poll, _)| poll.after(self.now)).min(),
+            (false, false) => None,
+        }
+    }
+
+    fn call_actor(&mut self) {
+        self.calls += 1;
+        assert!(self.calls < MAX_ACTOR_CALLS, "the actor is called without end:\n{}", self.transcript());
+        self.changed = false;
+        let answers = std::mem::take(&mut self.answers);
+        let mut census = InstanceIndex::default();
+        self.instances.iter().for_each(|it| census.add(it.pool, it.slot, it.running && !it.detached));
+        let seen = Reported {
+            now: self.now,
+            api: self.api,
+            spec: &self.spec,
+            goal: Goal::of(&self.spec.control_plane),
+            flattered: false,
+            members: self.members,
+            mark: None,
+            fleet: None,
+            store: &self.store,
+            instances: &self.instances,
+            census: &census,
+            static_pods: &self.static_pods,
+            traffic: None,
+            refused: &[],
+            grown: &self.grown,
+            rebalanced: &[],
+            workers_only: false,
+            balanced: self.balanced,
+            draws: &self.draws,
+        };
+        let mut orders = Orders::default();
+        self.wait = self.actor.act(&seen, &answers, &mut orders);
+        for (unit, phase, begins) in &orders.phases {
+            let name = self.unit_name(*unit);
+            self.log_line(format!("{} {} {name}", if *begins { "begin" } else { "end  " }, phase.name()));
+        }
+        for remark in &orders.remarks {
+            self.log_line(format!("remark: {remark}"));
+        }
+        for (number, command) in orders.commands.clone() {
+            self.execute(number, command);
+        }
+        if let Some(result) = orders.ended.clone() {
+            self.log_line(match &result {
+                Ok(()) => "completed".to_owned(),
+                Err(why) => format!("failed: {why}"),
+            });
+            self.ended = Some((self.now, result));
+        }
+        self.orders = orders;
+    }
+
+    fn execute(&mut self, number: u32, command: Command) {
+        self.log_line(format!("order {}", self.describe_command(command)));
+        let change = match command {
+            Command::Cordon(node) => Change::Cordon { node, unschedulable: true },
+            Command::Uncordon(node) => Change::Cordon { node, unschedulable: false },
+            Command::TaintForUpdate(node) => Change::PreferNoSchedule { node, tainted: true },
+            Command::ExcludeFromBalancers(node) => Change::ExcludeFromBalancers { node, excluded: true },
+            Command::TaintOutOfService(node) => Change::OutOfService { node, tainted: true },
+            Command::UntaintOutOfService(node) => Change::OutOfService { node, tainted: false },
+            Command::Evict { pod, grace } => Change::Evict { pod, grace },
+            Command::Delete { pod, grace } => Change::DeletePod { pod, grace },
+            Command::DeleteNode(node) => Change::DeleteNode { node },
+            Command::RestartRollout(app) => Change::NewTemplate { app },
+            Command::Deliver(app, delivery) => Change::Deliver { app, delivery },
+            Command::UntaintForUpdate(node) => Change::PreferNoSchedule { node, tainted: false },
+            Command::IncludeInBalancers(node) => Change::ExcludeFromBalancers { node, excluded: false },
+            Command::DeregisterServer(master) => return self.balanced &= !(1 << master.0),
+            Command::DeregisterNode(_) => return,
+            Command::Snapshot | Command::Restore => {
+                self.schedule(self.now + API_LATENCY, move |stage| {
+                    stage.answers.push(Answer { order: number, result: Ok(()) })
+                });
+                return;
+            }
+            Command::MoveLeader { to, .. } => {
+                self.members.leader = to.or(self.members.leader);
+                self.changed = true;
+                return;
+            }
+            Command::RemoveMember(master) => {
+                self.schedule(self.now + API_LATENCY, move |stage| stage.remove_etcd_member(number, master));
+                return;
+            }
+            Command::Grow { .. }
+            | Command::Forgo { .. }
+            | Command::GrowMasters { .. }
+            | Command::ForgoMaster { .. }
+            | Command::SeparateGroup(_)
+            | Command::Retire(_)
+            | Command::Reimage(_)
+            | Command::Reboot(_)
+            | Command::SwapStaticPod { .. } => return self.execute_instance_command(command),
+            Command::StopMasterProcess { .. }
+            | Command::StartMasterProcess { .. }
+            | Command::StopNodeProcess { .. } => return,
+            Command::StartNodeProcess { node, process } => {
+                if process == NodeProcess::Kubelet {
+                    self.schedule(self.now + STATIC_POD_DELAY, move |stage| stage.register_node(node));
+                }
+                return;
+            }
+            Command::Install { node, version } => {
+                self.instances[node].version = version;
+                return;
+            }
+            Command::SetTemplate { version, .. } => {
+                self.template = version;
+                return;
+            }
+            Command::Terminate(node) => return self.terminate(node),
+            Command::Detach(node) => {
+                self.instances[node].detached = true;
+                self.changed = true;
+                return self.launch_replacement(node);
+            }
+        };
+        let process = self.process;
+        self.schedule(self.now + API_LATENCY, move |stage| stage.serve_request(process, number, &change));
+    }
+
+    /// Executes the commands that add, retire, reimage or reboot instances, or upgrade static pods.
+    fn execute_instance_command(&mut self, command: Command) {
+        match command {
+            Command::Grow { pool, slot } => {
+                self.grown[pool] += 1;
+                self.schedule(self.now + LAUNCH_DELAY, move |stage| {
+                    let label = format!("{}-{}", stage.spec.pools[pool].name, slot + 1);
+                    stage.boot_instance(Some(pool), None, slot, label);
+                });
+            }
+            Command::GrowMasters { slot } => self.schedule(self.now + LAUNCH_DELAY, move |stage| {
+                let master = MasterId::from_index(stage.static_pods.len());
+                stage.static_pods.push([StaticPod { version: stage.template, ready: false, runs: false }; 4]);
+                stage.boot_instance(None, Some(master), slot, format!("master-{}", master.0 + 1));
+            }),
+            Command::Retire(node) => {
+                if let Some(pool) = self.instances[node].pool {
+                    self.grown[pool] -= 1;
+                }
+                self.instances[node].detached = true;
+                self.terminate(node);
+            }
+            Command::Reimage(node) => {
+                self.instances[node].version = self.template;
+                self.reboot(node);
+            }
+            Command::Reboot(node) => self.reboot(node),
+            Command::SwapStaticPod { master, process, version } => {
+                self.static_pods[master.index()][process as usize].ready = false;
+                self.changed = true;
+                if self.broken_image {
+                    return;
+                }
+                self.schedule(self.now + STATIC_POD_DELAY, move |stage| {
+                    stage.static_pods[master.index()][process as usize] =
+                        StaticPod { version, ready: true, runs: true };
+                    stage.changed = true;
+                });
+            }
+            _ => {}
+        }
+        self.changed = true;
+    }
+
+    fn remove_etcd_member(&mut self, order: u32, master: MasterId) {
+        let voters = self.members.voters & !(1 << master.0);
+        let ready = |member: u32| self.static_pods[member as usize][MasterProcess::Etcd as usize].ready;
+        let healthy = (0..u64::BITS).filter(|member| voters & (1 << member) != 0 && ready(*member)).count() as u32;
+        let result = if healthy > voters.count_ones() / 2 { Ok(()) } else { Err(ApiError::Members) };
+        if result.is_ok() {
+            self.members.voters = voters;
+            self.static_pods[master.index()][MasterProcess::Etcd as usize].ready = false;
+            self.changed = true;
+        }
+        self.answers.push(Answer { order, result });
+    }
+
+    fn reboot(&mut self, node: NodeId) {
+        self.set_node_ready(node, NodeReady::False);
+        self.schedule(self.now + BOOT_TIME, move |stage| stage.register_node(node));
+        if !self.broken_image {
+            self.schedule(self.now + BOOT_TIME + READY_DELAY, move |stage| stage.set_node_ready(node, NodeReady::True));
+        }
+    }
+
+    /// Simulates the tool crashing now and restarting as `actor` at time `at`.
+    pub(crate) fn restart_tool(&mut self, actor: Box<dyn Actor>, at: Time) {
+        self.process += 1;
+        (self.actor, self.wait) = (actor, Wait::until(at));
+        self.answers.clear();
+    }
+
+    fn serve_request(&mut self, process: u32, order: u32, change: &Change) {
+        let result = self.api.and_then(|()| self.apply(change));
+        if let (Ok(()), Change::Evict { pod, .. } | Change::DeletePod { pod, .. }) = (result, change) {
+            let pod = *pod;
+            self.schedule(self.now + self.leave, move |stage| {
+                let _ = stage.apply(&Change::RemovePod { pod });
+            });
+        }
+        if process == self.process {
+            self.answers.push(Answer { order, result });
+        }
+    }
+
+    fn terminate(&mut self, node: NodeId) {
+        self.instances[node].running = false;
+        self.changed = true;
+        if let Some(master) = self.instances[node].master {
+            self.set_static_pods_ready(master, false);
+        }
+        if !self.instances[node].detached {
+            self.launch_replacement(node);
+        }
+    }
+
+    fn launch_replacement(&mut self, old: NodeId) {
+        let gone = self.instances[old].clone();
+        self.schedule(self.now + LAUNCH_DELAY, move |stage| {
+            let label = format!("{}-2", gone.label);
+            stage.boot_instance(gone.pool, gone.master, gone.slot, label);
+        });
+    }
+
+    fn boot_instance(&mut self, pool: Option<PoolId>, master: Option<MasterId>, slot: u32, label: String) {
+        let node = self.add_instance(pool, master, slot, label);
+        self.changed = true;
+        if self.broken_boot {
+            return;
+        }
+        self.schedule(self.now + BOOT_TIME, move |stage| stage.register_node(node));
+        if self.broken_image {
+            return;
+        }
+        self.schedule(self.now + BOOT_TIME + READY_DELAY, move |stage| stage.set_node_ready(node, NodeReady::True));
+        if let Some(master) = master {
+            self.schedule(self.now + BOOT_TIME + READY_DELAY + STATIC_POD_DELAY, move |stage| {
+                stage.static_pods[master.index()] = [StaticPod { version: stage.template, ready: true, runs: true }; 4];
+                stage.members.voters |= 1 << master.0;
+                stage.changed = true;
+            });
+        }
+    }
+
+    fn log_line(&mut self, text: String) {
+        self.log.push((self.now, text));
+    }
+    fn unit_name(&self, unit: Unit) -> String {
+        match unit {
+            Unit::Node(node) => self.instances[node].label.clone(),
+            Unit::Pool(pool) => self.spec.pools[pool].name.clone(),
+            Unit::Masters => "masters".to_owned(),
+            Unit::Cluster => "cluster".to_owned(),
+        }
+    }
+    fn describe_command(&self, command: Command) -> String {
+        let label = |node| &self.instances[node].label;
+        match command {
+            Command::Cordon(node) => format!("cordon {}", label(node)),
+            Command::Uncordon(node) => format!("uncordon {}", label(node)),
+            Command::TaintForUpdate(node) => format!("taint {}", label(node)),
+            Command::ExcludeFromBalancers(node) => format!("exclude {} from balancers", label(node)),
+            Command::TaintOutOfService(node) => format!("taint {} as out of service", label(node)),
+            Command::UntaintOutOfService(node) => format!("untaint {} as out of service", label(node)),
+            Command::Evict { pod, .. } => format!("evict web-{}", pod.0),
+            Command::Delete { pod, .. } => format!("delete web-{}", pod.0),
+            Command::DeleteNode(node) => format!("delete node {}", label(node)),
+            Command::RestartRollout(_) => "restart web".to_owned(),
+            Command::Deliver(_, delivery) => format!("{delivery:?}"),
+            Command::DeregisterServer(master) => format!("deregister server {}", master.0 + 1),
+            Command::DeregisterNode(node) => format!("deregister {}", label(node)),
+            Command::Terminate(node) => format!("terminate {}", label(node)),
+            Command::Detach(node) => format!("detach {}", label(node)),
+            Command::SetTemplate { pool, version } => {
+                let name = pool.map_or("masters".to_owned(), |pool| self.spec.pools[pool].name.clone());
+                format!("template of {name}: {version}")
+            }
+            Command::StopMasterProcess { master, process, signal } => {
+                format!("stop {process:?} of master {} ({signal:?})", master.0 + 1)
+            }
+            Command::StartMasterProcess { master, process } => format!("start {process:?} of master {}", master.0 + 1),
+            Command::StopNodeProcess { node, process } => format!("stop {process:?} of {}", label(node)),
+            Command::StartNodeProcess { node, process } => format!("start {process:?} of {}", label(node)),
+            Command::Install { node, version } => format!("install {version} on {}", label(node)),
+            Command::Grow { pool, slot } => format!("grow {} by place {}", self.spec.pools[pool].name, slot + 1),
+            Command::Forgo { pool, slot } => format!("forgo place {} of {}", slot + 1, self.spec.pools[pool].name),
+            Command::Retire(node) => format!("retire {}", label(node)),
+            Command::Reimage(node) => format!("reimage {}", label(node)),
+            Command::Reboot(node) => format!("reboot {}", label(node)),
+            Command::SwapStaticPod { master, process, version } => {
+                format!("swap {} of master {} to {version}", process.name(), master.0 + 1)
+            }
+            Command::MoveLeader { from, to: None } => format!("move leader from {}", from.0 + 1),
+            Command::MoveLeader { from, to: Some(to) } => format!("move leader from {} to {}", from.0 + 1, to.0 + 1),
+            Command::GrowMasters { slot } => format!("grow masters by place {}", slot + 1),
+            Command::ForgoMaster { slot } => format!("forgo place {} of masters", slot + 1),
+            Command::SeparateGroup(_) => "separate the new nodes".to_owned(),
+            Command::Snapshot => "take a snapshot".to_owned(),
+            Command::Restore => "restore the snapshot".to_owned(),
+            Command::RemoveMember(master) => format!("remove member {}", master.0 + 1),
+            Command::UntaintForUpdate(node) => format!("untaint {}", label(node)),
+            Command::IncludeInBalancers(node) => format!("include {} in balancers", label(node)),
+        }
+    }
+    /// Returns the time of the first log line equal to `text`.
+    pub(crate) fn logged_at(&self, text: &str) -> Option<Time> {
+        self.log.iter().find(|(_, line)| line == text).map(|(at, _)| *at)
+    }
+    /// Counts the log lines equal to `text`.
+    pub(crate) fn count_logged(&self, text: &str) -> usize {
+        self.log.iter().filter(|(_, line)| line == text).count()
+    }
+    /// Returns the log of the actor's actions, one per line.
+    pub(crate) fn transcript(&self) -> String {
+        self.log.iter().map(|(at, line)| format!("{:>12} {line}\n", at.to_string())).collect()
+    }
+    /// Adds a second PodDisruptionBudget that selects the workload `web`.
+    pub(crate) fn with_two_pdbs(mut spec: Spec) -> Spec {
+        let mut second = spec.budgets[0].clone();
+        second.name = "web-too".to_owned();
+        second.rule = crate::world::spec::BudgetRule::MinAvailable(IntOrPercent::Int(1));
+        spec.budgets.push(second);
+        spec
+    }
+}

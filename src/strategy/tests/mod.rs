@@ -1,0 +1,3 @@
+//! Test support that the strategies share.
+
+pub(super) mod harness;

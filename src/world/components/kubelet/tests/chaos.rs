@@ -1,0 +1,172 @@
+//! Property tests that apply random sequences of pod operations and faults to a kubelet. Its pods must converge to the
+//! state in the API server, with no events left pending.
+
+use super::harness::{Harness, NODE, probe_spec};
+use crate::base::{Span, Version};
+use crate::world::components::kubelet::KubeletNotice;
+use crate::world::components::kubelet::worker::WorkerStage;
+use crate::world::ids::{AppId, PodId};
+use crate::world::spec::OnSigterm;
+use crate::world::store::{ApiError, Change};
+use crate::world::tables::serving::Serving;
+use crate::world::testkit::fixed_ms;
+use proptest::prelude::*;
+
+#[derive(Clone, Copy, Debug)]
+enum Action {
+    Bind(u32),
+    Delete(usize),
+    Shorten(usize),
+    Force(usize),
+    Crash(usize),
+    Hang(usize),
+    Recover(usize),
+    Restart,
+    Served(bool),
+    Failing(bool),
+    Deaf,
+    Relist,
+    Power,
+}
+
+fn any_action() -> impl Strategy<Value = Action> {
+    prop_oneof![
+        4 => (0_u32..2).prop_map(Action::Bind),
+        3 => (0_usize..9).prop_map(Action::Delete),
+        1 => (0_usize..9).prop_map(Action::Shorten),
+        1 => (0_usize..9).prop_map(Action::Force),
+        2 => (0_usize..9).prop_map(Action::Crash),
+        1 => (0_usize..9).prop_map(Action::Hang),
+        1 => (0_usize..9).prop_map(Action::Recover),
+        1 => Just(Action::Restart),
+        1 => any::<bool>().prop_map(Action::Served),
+        1 => any::<bool>().prop_map(Action::Failing),
+        1 => Just(Action::Deaf),
+        1 => Just(Action::Relist),
+        1 => Just(Action::Power),
+    ]
+}
+
+fn apply_action(bench: &mut Harness, version: Version, blow: Action) {
+    let exists = |bench: &Harness, n: usize| {
+        let pod = PodId(n as u32);
+        (n < bench.fake.store.pods().len() && !bench.pod_object(pod).gone).then_some(pod)
+    };
+    match blow {
+        Action::Bind(app) => {
+            bench.bind_new_pod_of(AppId(app));
+        }
+        Action::Delete(n) => exists(bench, n).into_iter().for_each(|pod| bench.delete_pod(pod)),
+        Action::Shorten(n) => {
+            if let Some(pod) = exists(bench, n) {
+                bench.apply_write(Change::DeletePod { pod, grace: Some(Span::secs(3)) });
+            }
+        }
+        Action::Force(n) => exists(bench, n).into_iter().for_each(|pod| bench.apply_write(Change::RemovePod { pod })),
+        Action::Crash(n) => running_pod(bench, n).into_iter().for_each(|pod| bench.crash_container(pod)),
+        Action::Hang(n) => running_pod(bench, n).into_iter().for_each(|pod| bench.set_serving(pod, Serving::Refusing)),
+        Action::Recover(n) => running_pod(bench, n).into_iter().for_each(|pod| bench.set_serving(pod, Serving::Open)),
+        Action::Restart => bench.with_kubelets(|kubelets, ctx| kubelets.restart(NODE, ctx)),
+        Action::Served(served) => bench.with_kubelets(|kubelets, ctx| kubelets.served(NODE, served, ctx)),
+        Action::Failing(failing) => bench.failing = failing.then_some(ApiError::Timeout),
+        Action::Deaf => bench.watching = false,
+        Action::Relist => bench.relist(),
+        Action::Power => {
+            bench.with_kubelets(|kubelets, ctx| kubelets.machine_off(NODE, ctx));
+            bench.run_for(Span::secs(5));
+            bench.with_kubelets(|kubelets, ctx| kubelets.machine_up(NODE, version, ctx));
+            bench.with_kubelets(|kubelets, ctx| kubelets.served(NODE, true, ctx));
+        }
+    }
+}
+
+/// Whether any pod worker on the node is in a stage that waits for the container runtime, even if the kubelet is down.
+fn waits_for_runtime(bench: &Harness) -> bool {
+    let pods = &bench.kubelets.nodes[NODE].pods;
+    let stage = |pod: &PodId| bench.kubelets.workers.get(*pod).map(|worker| worker.stage);
+    pods.iter()
+        .filter_map(stage)
+        .any(|stage| matches!(stage, WorkerStage::Sandbox | WorkerStage::Starting | WorkerStage::Removing))
+}
+
+/// Returns the id of pod `n` if its container is running.
+fn running_pod(bench: &Harness, n: usize) -> Option<PodId> {
+    let pod = PodId(n as u32);
+    bench.kubelets.workers.get(pod).filter(|worker| worker.alive).map(|_| pod)
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(crate::base::proptest_cases(300)))]
+
+    #[test]
+    fn pods_converge_to_the_api_state_after_any_sequence_of_faults(
+        blows in proptest::collection::vec((0_u64..30_000, any_action()), 1..30),
+        minor in prop_oneof![Just(14_u16), Just(20), Just(24), Just(32), Just(35)],
+        on_sigterm in prop_oneof![Just(OnSigterm::Exit), Just(OnSigterm::Ignore)],
+        startup in any::<bool>(),
+    ) {
+        let version = Version::new(1, minor, 0);
+        let mut bench = Harness::new(version, |app| {
+            app.on_sigterm = on_sigterm;
+            app.image_pull = fixed_ms(7_000);
+            app.liveness = probe_spec(10, 1, 3);
+            app.startup = if startup { probe_spec(3, 1, 5) } else { None };
+        });
+        for (wait, blow) in blows {
+            apply_action(&mut bench, version, blow);
+            bench.run_for(Span::millis(wait));
+        }
+        bench.failing = None;
+        bench.with_kubelets(|kubelets, ctx| kubelets.served(NODE, true, ctx));
+        bench.relist();
+        bench.run_for(Span::mins(30));
+        for pod in bench.fake.store.pods().ids() {
+            let object = bench.pod_object(pod);
+            prop_assert_eq!(object.gone, object.deleting.is_some() || object.gone);
+            prop_assert!(object.gone || object.ready, "{:?} {:?}", object, bench.kubelets.workers.get(pod));
+            prop_assert_eq!(object.gone, bench.kubelets.workers.get(pod).is_none(), "{:?}", pod);
+            let mut there = false;
+            for (at, notice) in &bench.notices {
+                match notice {
+                    KubeletNotice::SandboxReady(of) if *of == pod => prop_assert!(!std::mem::replace(&mut there, true), "{}", at),
+                    KubeletNotice::SandboxRemoved(of) if *of == pod => prop_assert!(std::mem::take(&mut there), "{}", at),
+                    KubeletNotice::ContainerStarted(of) | KubeletNotice::Sigterm(of) if *of == pod => prop_assert!(there, "{}", at),
+                    _ => {}
+                }
+            }
+            prop_assert_eq!(there, !object.gone);
+        }
+        prop_assert!(bench.fake.out.queue.is_empty(), "{} events pending", bench.fake.out.queue.len());
+        prop_assert!(bench.fake.pulses.is_beating(NODE));
+    }
+
+    // While the kubelet is down, a pod worker stays in its stage although the runtime completes its operation. The
+    // per-step check is therefore skipped after a restart or power loss; the final check still applies.
+    #[test]
+    fn the_runtime_is_busy_while_a_pod_worker_waits_for_it_and_ends_idle(
+        blows in proptest::collection::vec((0_u64..3_000, any_action()), 1..30),
+        minor in prop_oneof![Just(20_u16), Just(32)],
+    ) {
+        let version = Version::new(1, minor, 2);
+        let mut bench = Harness::new(version, |app| app.image_pull = fixed_ms(7_000));
+        bench.fake.spec.control_plane.etcd.fsync_busy = Some(fixed_ms(80));
+        let mut stopped = false;
+        for (wait, blow) in blows {
+            stopped |= matches!(blow, Action::Restart | Action::Power);
+            apply_action(&mut bench, version, blow);
+            bench.run_for(Span::millis(wait));
+            let works = bench.kubelets.nodes[NODE].works_until > bench.fake.now;
+            prop_assert!(stopped || works || !waits_for_runtime(&bench), "{}", bench.now_secs());
+        }
+        bench.failing = None;
+        bench.with_kubelets(|kubelets, ctx| kubelets.served(NODE, true, ctx));
+        bench.relist();
+        bench.run_for(Span::mins(30));
+        prop_assert!(bench.kubelets.nodes[NODE].works_until <= bench.fake.now);
+        let told = bench.notices.iter().rev().find_map(|(_, notice)| match notice {
+            KubeletNotice::RuntimeWorks(NODE, until) => Some(*until),
+            _ => None,
+        });
+        prop_assert_eq!(told.unwrap_or_default(), bench.kubelets.nodes[NODE].works_until);
+    }
+}

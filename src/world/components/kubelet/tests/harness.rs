@@ -1,0 +1,267 @@
+//! Test harness for the kubelet: one node, an API server that applies writes immediately, and a scripted workload.
+
+use crate::base::{Name, Span, Time, Version};
+use crate::world::components::kubelet::{KubeletEvent, KubeletNotice, Kubelets};
+use crate::world::ids::{AppId, ClientId, NodeId, PodId, PoolId, SetId};
+use crate::world::messages::effects::{Notice, Reply, ReplyTo};
+use crate::world::messages::event::Event;
+use crate::world::messages::fact::Fact;
+use crate::world::spec::{AppSpec, OnSigterm, ProbeSpec, Spec};
+use crate::world::store::{ApiError, Change, NodeObject, NodeReady, PodObject, Revision};
+use crate::world::tables::serving::Serving;
+use crate::world::testkit::{FakeCluster, small_spec};
+
+pub(crate) const NODE: NodeId = NodeId(0);
+const APP: AppId = AppId(0);
+
+/// A scheduled action of the workload's process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ProcessAction {
+    Listen,
+    Exit,
+}
+
+pub(crate) struct Harness {
+    pub(crate) fake: FakeCluster,
+    pub(crate) kubelets: Kubelets,
+    client: ClientId,
+    acts: Vec<(Time, PodId, ProcessAction)>,
+    /// All trace events emitted so far, with their times.
+    pub(crate) facts: Vec<(Time, Fact)>,
+    /// All notices that the kubelet has sent to other components, with their times.
+    pub(crate) notices: Vec<(Time, KubeletNotice)>,
+    /// All API writes that the kubelet has attempted, with their times.
+    pub(crate) writes: Vec<(Time, Change)>,
+    /// If set, the kubelet's API writes fail with this error.
+    pub(crate) failing: Option<ApiError>,
+    /// Whether the kubelet's watch delivers events.
+    pub(crate) watching: bool,
+}
+
+impl Harness {
+    /// Creates a harness with a long-running kubelet of `version`. `app` customizes the workload.
+    pub(crate) fn new(version: Version, app: impl FnOnce(&mut AppSpec)) -> Harness {
+        let mut bench = Harness::without_kubelet(version, app);
+        bench.start_initial_kubelet(version);
+        bench
+    }
+    /// Like `new`, but the machine has not booted yet.
+    pub(crate) fn without_kubelet(version: Version, app: impl FnOnce(&mut AppSpec)) -> Harness {
+        let mut spec: Spec = small_spec();
+        app(&mut spec.apps[APP]);
+        // Add a second workload with the same settings but a separate image.
+        let mut other = spec.apps[APP].clone();
+        other.name = "other".to_owned();
+        spec.apps.push(other);
+        spec.control_plane.from = version;
+        let mut fake = FakeCluster::new(spec, 7);
+        fake.store.add_machine(NodeObject::unregistered());
+        fake.pulses.add(Time::ZERO);
+        let client = fake.watches.add(Revision(1));
+        let mut kubelets = Kubelets::new();
+        kubelets.add(NODE, Name::new("workers").part(0), client, Some(PoolId(0)), &mut fake.ctx());
+        Harness {
+            fake,
+            kubelets,
+            client,
+            acts: Vec::new(),
+            facts: Vec::new(),
+            notices: Vec::new(),
+            writes: Vec::new(),
+            failing: None,
+            watching: true,
+        }
+    }
+    fn start_initial_kubelet(&mut self, version: Version) {
+        self.apply_write(Change::RegisterNode { node: NODE, version });
+        self.apply_write(Change::NodeStatus { node: NODE, ready: NodeReady::True });
+        self.kubelets.begin(NODE, &[], &mut self.fake.ctx());
+        self.flush_effects();
+    }
+
+    /// The current simulated time, in seconds.
+    pub(crate) fn now_secs(&self) -> f64 {
+        self.fake.now.secs_f64()
+    }
+    /// Applies an API write as if it came from another client, and lets the kubelet react.
+    pub(crate) fn apply_write(&mut self, change: Change) {
+        self.fake.store.apply(&change, self.fake.now).expect("the test's own writes are right");
+        self.deliver_watch_events();
+        self.flush_effects();
+    }
+    /// Creates a pod of the first workload and binds it to the node.
+    pub(crate) fn bind_new_pod(&mut self) -> PodId {
+        self.bind_new_pod_of(AppId(0))
+    }
+    /// Creates a pod of workload `app` (0 or 1) and binds it to the node.
+    pub(crate) fn bind_new_pod_of(&mut self, app: AppId) -> PodId {
+        self.apply_write(Change::CreatePod { set: SetId(app.0) });
+        let pod = PodId((self.fake.store.pods().len() - 1) as u32);
+        self.apply_write(Change::Bind { pod, node: NODE });
+        pod
+    }
+    /// Creates and binds a pod, runs for 60 s, and asserts that the pod is Ready.
+    pub(crate) fn start_ready_pod(&mut self) -> PodId {
+        let pod = self.bind_new_pod();
+        self.run_for(Span::secs(60));
+        assert!(self.pod_object(pod).ready, "the pod is ready");
+        pod
+    }
+    /// Deletes the pod with its default grace period.
+    pub(crate) fn delete_pod(&mut self, pod: PodId) {
+        self.apply_write(Change::DeletePod { pod, grace: None });
+    }
+    /// Returns the current Pod object.
+    pub(crate) fn pod_object(&self, pod: PodId) -> PodObject {
+        self.fake.store.pods().now(pod)
+    }
+    /// Sets how the pod responds to connections, including probes.
+    pub(crate) fn set_serving(&mut self, pod: PodId, serving: Serving) {
+        self.fake.serving.set(pod, serving);
+        self.kubelets.serving_changed(pod, &mut self.fake.ctx());
+        self.flush_effects();
+    }
+    /// Makes the pod's container exit on its own.
+    pub(crate) fn crash_container(&mut self, pod: PodId) {
+        self.set_serving(pod, Serving::Refusing);
+        self.kubelets.container_exited(pod, &mut self.fake.ctx());
+        self.flush_effects();
+    }
+    /// Runs `call` on the kubelets, then processes the resulting notices and API writes.
+    pub(crate) fn with_kubelets(
+        &mut self,
+        call: impl FnOnce(&mut Kubelets, &mut crate::world::messages::effects::Ctx<'_>),
+    ) {
+        call(&mut self.kubelets, &mut self.fake.ctx());
+        self.flush_effects();
+    }
+    /// Returns when the trace event `fact` was first emitted at or after `since`, in seconds.
+    pub(crate) fn time_of(&self, fact: Fact, since: f64) -> f64 {
+        let found = self.facts.iter().find(|(at, told)| *told == fact && at.secs_f64() >= since);
+        found.unwrap_or_else(|| panic!("{fact:?} was not told: {:?}", self.facts)).0.secs_f64()
+    }
+    /// Returns each readiness change that the kubelet reported for the pod, as (time in seconds, ready).
+    pub(crate) fn readiness_changes(&self, pod: PodId) -> Vec<(f64, bool)> {
+        let mut last = false;
+        let posts = self.writes.iter().filter_map(|(at, change)| match change {
+            Change::PodStatus { pod: of, ready, .. } if *of == pod => Some((at.secs_f64(), *ready)),
+            _ => None,
+        });
+        posts.filter(|(_, ready)| std::mem::replace(&mut last, *ready) != *ready).collect()
+    }
+    /// Returns when the kubelet first asked to remove the Pod object, in seconds.
+    pub(crate) fn removal_time(&self, pod: PodId) -> f64 {
+        let removal = self.writes.iter().find(|(_, change)| *change == Change::RemovePod { pod });
+        removal.expect("the object was removed").0.secs_f64()
+    }
+
+    /// Advances the simulation by `span`.
+    pub(crate) fn run_for(&mut self, span: Span) {
+        let end = self.fake.now + span;
+        loop {
+            let event = self.fake.out.queue.next_time().unwrap_or(Time::NEVER);
+            self.acts.sort_by_key(|(at, ..)| *at);
+            let act = self.acts.first().map_or(Time::NEVER, |(at, ..)| *at);
+            if event.min(act) > end {
+                break;
+            }
+            self.fake.now = event.min(act);
+            if act <= event {
+                let (_, pod, act) = self.acts.remove(0);
+                self.perform_action(pod, act);
+            } else if let Some(popped) = self.fake.out.queue.pop()
+                && let Event::Kubelet(event) = popped.event
+            {
+                self.kubelets.step(event, &mut self.fake.ctx());
+            }
+            self.flush_effects();
+        }
+        self.fake.now = end;
+    }
+
+    fn perform_action(&mut self, pod: PodId, act: ProcessAction) {
+        match act {
+            ProcessAction::Listen => self.set_serving(pod, Serving::Open),
+            ProcessAction::Exit => self.crash_container(pod),
+        }
+    }
+    /// Processes pending notices and API writes until none are left.
+    fn flush_effects(&mut self) {
+        loop {
+            let now = self.fake.now;
+            self.facts.extend(std::mem::take(&mut self.fake.out.facts).into_iter().map(|fact| (now, fact)));
+            let notices = std::mem::take(&mut self.fake.out.notices);
+            let requests = std::mem::take(&mut self.fake.out.requests);
+            if notices.is_empty() && requests.is_empty() {
+                return;
+            }
+            for notice in notices {
+                let Notice::Kubelet(notice) = notice else { continue };
+                self.notices.push((now, notice));
+                self.simulate_workload(notice);
+            }
+            for request in requests {
+                let result = match self.failing {
+                    Some(error) => Err(error),
+                    None => self.fake.store.apply(&request.change, now).map(|_| ()),
+                };
+                self.writes.push((now, request.change));
+                let to = match request.reply {
+                    Reply::Never => None,
+                    Reply::OnFailure(to) => result.err().map(|_| to),
+                    Reply::Always(to) => Some(to),
+                };
+                if let Some(ReplyTo::Kubelet { node, token }) = to {
+                    let answer = KubeletEvent::Answer { node, token, result };
+                    self.fake.out.queue.push(now, Event::Kubelet(answer));
+                }
+            }
+            self.deliver_watch_events();
+        }
+    }
+    fn simulate_workload(&mut self, notice: KubeletNotice) {
+        let app = &self.fake.spec.apps[APP];
+        match notice {
+            KubeletNotice::ContainerStarted(pod) => {
+                self.acts.push((self.fake.now + app.start_up.median(), pod, ProcessAction::Listen));
+            }
+            KubeletNotice::Sigterm(pod) if app.on_sigterm != OnSigterm::Ignore => {
+                self.acts.push((self.fake.now + app.reaction.median(), pod, ProcessAction::Exit));
+            }
+            KubeletNotice::SandboxReady(pod) | KubeletNotice::Sigkill(pod) => {
+                self.acts.retain(|(_, of, _)| *of != pod);
+                self.set_serving(pod, Serving::Refusing);
+            }
+            KubeletNotice::SandboxRemoved(pod) => self.set_serving(pod, Serving::Silent),
+            KubeletNotice::Pulse(node, beating) => self.fake.pulses.set(node, beating, self.fake.now),
+            _ => {}
+        }
+    }
+    /// Delivers all pending watch events to the kubelet, if its watch is enabled.
+    fn deliver_watch_events(&mut self) {
+        let (from, to) = (self.fake.watches.cursor(self.client), self.fake.store.revision());
+        if self.watching && from < to {
+            self.fake.watches.cursor_mut(self.client).revision = to;
+            self.kubelets.heard(NODE, from, to, &mut self.fake.ctx());
+        }
+    }
+    /// Re-enables the kubelet's watch and makes the kubelet relist.
+    pub(crate) fn relist(&mut self) {
+        self.watching = true;
+        let at = self.fake.store.revision();
+        self.fake.watches.cursor_mut(self.client).revision = at;
+        self.kubelets.relist_from_api(NODE, at, &mut self.fake.ctx());
+        self.flush_effects();
+    }
+}
+
+/// Returns a probe that runs every `period` seconds with the given thresholds and a 1 s timeout.
+pub(crate) fn probe_spec(period: u64, successes: u32, failures: u32) -> Option<ProbeSpec> {
+    Some(ProbeSpec {
+        initial_delay: Span::ZERO,
+        period: Span::secs(period),
+        timeout: Span::secs(1),
+        successes,
+        failures,
+    })
+}
