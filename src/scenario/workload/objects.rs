@@ -1,5 +1,6 @@
 //! `app.NAME.object`: the Kubernetes object that a workload stands for, and where it is defined.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
