@@ -5,18 +5,18 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
+use super::assess::cost::Ordinary;
+use super::assess::levels::Level;
+use super::assess::outage::Term;
+use super::assess::risk::Risks;
+use super::assess::violations::Violations;
+use super::assess::weighing::Weighed;
 use super::checks::Finding;
-use super::cost::Ordinary;
-use super::counterexample::Counterexample;
-use super::levels::Level;
-use super::outage::Term;
-use super::pairs::Pairs;
-use super::risk::Risks;
-use super::sampled::Sampled;
-use super::singles::{Alike, Singles};
-use super::tally::Tally;
-use super::violations::Violations;
-use super::weighing::Weighed;
+use super::explore::pairs::Pairs;
+use super::explore::sampled::Sampled;
+use super::explore::singles::{Alike, Singles};
+use super::minimize::counterexample::Counterexample;
+use super::stored::tally::Tally;
 use crate::base::{ColdSort, Span};
 use crate::sim::caveats::Caveats;
 use crate::sim::outcome::{LIMIT, ScenarioId, Verdict};
@@ -86,7 +86,7 @@ pub struct Proof {
     pub over_after: Option<u64>,
     /// The result of each batch, in order, for the proof certificate. The JSON has only the cross-check of early
     /// stopping and equivalence classes.
-    #[serde(rename = "shortcuts", serialize_with = "super::shortcuts::written")]
+    #[serde(rename = "shortcuts", serialize_with = "super::explore::shortcuts::written")]
     pub batches: Vec<(String, Tally)>,
     /// The flaws and residual risks (avoidable and unavoidable harm from faults) of each batch that found some, for a
     /// proof certificate.
@@ -146,7 +146,7 @@ pub struct QuietDay {
 impl QuietDay {
     /// One entry for each combination of fault kinds in these stages, ordered by the time at risk that the upgrade
     /// adds, most first.
-    pub(super) fn all(stages: &[Stage]) -> Vec<QuietDay> {
+    pub(super) fn from_stages(stages: &[Stage]) -> Vec<QuietDay> {
         let mut kinds: BTreeMap<&String, Ordinary> = BTreeMap::new();
         for (faults, ordinary) in stages.iter().flat_map(|stage| &stage.tally.ordinary) {
             kinds.entry(faults).or_default().add(*ordinary);
@@ -249,7 +249,7 @@ impl Stage {
 
     /// The stage for the runs that measured when the upgrade is vulnerable to a fault. Used only if those runs are the
     /// first to refute the plan.
-    pub(super) fn windows(tally: Tally, aimed: u64) -> Stage {
+    pub(super) fn from_window_runs(tally: Tally, aimed: u64) -> Stage {
         Stage { rate: None, ..Stage::sampled(Sampled { faults: 1, tally, decision: None }, aimed, 0.5) }
     }
 

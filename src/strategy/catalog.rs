@@ -1,10 +1,13 @@
 //! The catalog of built-in upgrade strategies.
 
 pub use super::entry::{StrategyEntry, Target};
-use super::{
-    aks, aks_auto_upgrade, baselines, by_hand, cluster_api, eks_auto, eks_managed, eksctl, gardener_mcm, gke_autopilot,
-    gke_blue_green, gke_surge, k0s_autopilot, karpenter_drift, karpenter_expiration, kops, kubeadm, kubectl_drain,
-    kubeone, kubespray, kured, microk8s, none, openshift_mco, own_plan, rancher, second_pool,
+use super::manual::{baselines, by_hand, kubectl_drain, none, own_plan, second_pool};
+use super::providers::{
+    aks, aks_auto_upgrade, eks_auto, eks_managed, eksctl, gardener_mcm, gke_autopilot, gke_blue_green, gke_surge,
+    karpenter_drift, karpenter_expiration,
+};
+use super::self_hosted::{
+    cluster_api, k0s_autopilot, kops, kubeadm, kubeone, kubespray, kured, microk8s, openshift_mco, rancher,
     system_upgrade_controller, talos,
 };
 use crate::config::nearest;
@@ -54,7 +57,7 @@ pub static CATALOG: &[&StrategyEntry] = &[
 ];
 
 /// The strategies that upgrade nodes in place and preserve their disks.
-static IN_PLACE: &[&StrategyEntry] = &[
+static IN_PLACE_STRATEGIES: &[&StrategyEntry] = &[
     &by_hand::BY_HAND,
     &kubectl_drain::KUBECTL_DRAIN,
     &none::NONE,
@@ -77,7 +80,7 @@ impl StrategyEntry {
     /// is not known in advance.
     pub fn replaces_machines(&self) -> bool {
         let among = |all: &[&StrategyEntry]| all.iter().any(|other| std::ptr::eq(*other, self));
-        among(CATALOG) && !among(IN_PLACE) && !std::ptr::eq(self, &own_plan::PLAN)
+        among(CATALOG) && !among(IN_PLACE_STRATEGIES) && !std::ptr::eq(self, &own_plan::PLAN)
     }
 }
 
@@ -108,7 +111,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_entry_is_sound_and_builds_from_its_defaults() {
+    fn every_strategy_is_valid_and_builds_with_default_settings() {
         for strategy in CATALOG {
             assert_eq!(strategy.entry.mistakes(), Vec::<String>::new());
             let actor = (strategy.build)(&strategy.entry.defaults());
@@ -117,14 +120,14 @@ mod tests {
     }
 
     #[test]
-    fn a_name_is_unique_and_found() {
+    fn strategy_names_are_unique_and_can_be_looked_up() {
         for strategy in CATALOG {
             assert!(std::ptr::eq(find(strategy.entry.name).expect("it is listed"), *strategy));
         }
     }
 
     #[test]
-    fn a_slip_in_a_name_is_answered_with_the_nearest() {
+    fn a_misspelled_strategy_name_gets_the_closest_suggestion() {
         assert_eq!(find("kosp").expect_err("no such name").nearest, Some("kops"));
         assert_eq!(find("terraform").expect_err("no such name").nearest, None);
     }

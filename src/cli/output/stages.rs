@@ -1,0 +1,172 @@
+//! Progress reporting for a proof: the total of each stage, and an early notice that the scenario is refuted.
+
+use rollproof::prove::tally::{Tally, Witness};
+use rollproof::prove::{Ask, Journal, Violations, progress};
+use rollproof::report::safe::escaped;
+use rollproof::statistics::sequential::{Count, RateTest};
+
+use super::progress::StageProgress;
+
+/// Computes the progress totals for the stages of a proof.
+pub(crate) struct StageTotals {
+    /// The number of seeds that decide a sampling stage if no run fails. 0 (unknown) with `--faults-per-hour`, which
+    /// also counts failing runs.
+    enough: u64,
+}
+
+impl StageTotals {
+    /// Finds by binary search how many passing runs the sequential test needs for the requested bound and confidence.
+    pub(crate) fn of(ask: &Ask) -> StageTotals {
+        if ask.faults_per_hour.is_some() {
+            return StageTotals { enough: 0 };
+        }
+        let test = RateTest { bound: ask.bound, risk: 1.0 - ask.confidence };
+        let (mut low, mut high) = (0, ask.seeds);
+        while low < high {
+            let middle = low + (high - low) / 2;
+            match test.decide(Count { failed: 0, runs: middle }) {
+                Some(_) => high = middle,
+                None => low = middle + 1,
+            }
+        }
+        StageTotals { enough: high }
+    }
+
+    /// Adjusts a progress update, replacing a sampling stage's total with the number of runs expected to decide it.
+    pub(crate) fn adjust_progress<'w>(&self, name: &'w str, done: u64, of: u64) -> (&'w str, u64, u64) {
+        match (progress::is_sampling(name), self.enough) {
+            (false, _) => (name, done, of),
+            (true, 0) => (name, done, 0),
+            // The last batch may overshoot the total.
+            (true, enough) => (name, done.min(enough), enough),
+        }
+    }
+}
+
+/// Wraps a journal, and shows a notice below the progress bar as soon as a batch refutes the scenario.
+pub(crate) struct NotifyingJournal<'a> {
+    pub(crate) journal: &'a mut dyn Journal,
+    pub(crate) told: &'a StageProgress,
+}
+
+impl NotifyingJournal<'_> {
+    fn notify_if_refuted(&self, tally: &Tally) {
+        if let Some(first) = &tally.first {
+            self.told.set_notice(|| refuted_notice(first));
+        }
+    }
+}
+
+impl Journal for NotifyingJournal<'_> {
+    fn known(&self, batch: &str) -> Option<Tally> {
+        let known = self.journal.known(batch);
+        known.iter().for_each(|tally| self.notify_if_refuted(tally));
+        known
+    }
+
+    fn keep(&mut self, batch: &str, tally: &Tally) -> Result<(), String> {
+        self.notify_if_refuted(tally);
+        self.journal.keep(batch, tally)
+    }
+
+    fn known_violations(&self, batch: &str) -> Option<Violations> {
+        self.journal.known_violations(batch)
+    }
+
+    fn keep_with_violations(&mut self, batch: &str, tally: &Tally, violations: &Violations) -> Result<(), String> {
+        self.notify_if_refuted(tally);
+        self.journal.keep_with_violations(batch, tally, violations)
+    }
+}
+
+/// A one-line notice that names the violated invariant and the injected faults.
+fn refuted_notice(by: &Witness) -> String {
+    let kind = |keys: &Vec<(String, String)>| {
+        let kind = keys.iter().find(|(key, _)| key == "kind");
+        kind.map(|(_, kind)| escaped(kind.trim_matches('"')).into_owned())
+    };
+    let kinds: Vec<String> = by.faults.iter().filter_map(kind).collect();
+    let with = if kinds.is_empty() {
+        "with no fault injected".to_owned()
+    } else {
+        format!("with fault {}", kinds.join(" + "))
+    };
+    format!("already refuted: invariant {} is violated {with}", escaped(&by.law))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+    use std::sync::Mutex;
+    use std::sync::atomic::AtomicBool;
+
+    use rollproof::prove::{NoJournal, Work, ask, prove};
+    use rollproof::scenario::Scenario;
+
+    use super::*;
+
+    #[test]
+    fn each_proof_stage_reports_its_name_and_counts_up_to_its_total() {
+        let plan =
+            Scenario::builder("told").version("1.14.10", "1.15.7").strategy("kops-1.15").build().expect("a plan");
+        let kinds = ask::kinds(&["etcd-member-stop".to_owned()]).expect("it is known");
+        let laws = Some(vec!["version-skew"]);
+        let ask = Ask {
+            faults: 2,
+            kinds,
+            laws,
+            seeds: 90,
+            bound: 0.1,
+            confidence: 0.9,
+            statics: false,
+            faults_per_hour: None,
+        };
+        let (stages, heard) = (StageTotals::of(&ask), Mutex::new(BTreeMap::<String, Vec<(u64, u64)>>::new()));
+        let told = |what: &str, done, of| {
+            let (name, done, of) = stages.adjust_progress(what, done, of);
+            heard.lock().expect("nobody panics").entry(name.to_owned()).or_default().push((done, of));
+        };
+        let stop = AtomicBool::new(false);
+        let proof = prove(
+            &plan,
+            &ask,
+            &mut Work { jobs: 2, progress: &told, stop: &stop, over: &|| false, journal: &mut NoJournal },
+        );
+        let proof = proof.expect("a proof");
+        let runs: u64 = proof.stages.iter().map(|stage| stage.tally.runs).sum();
+        assert_eq!(proof.finding, format!("no invariant was violated in {runs} runs with up to 2 injected faults"));
+        let heard = heard.into_inner().expect("nobody panics");
+        let names: Vec<&str> = heard.keys().map(String::as_str).collect();
+        let seeds = ["random runs with 1 fault", "random runs with 2 faults", "random runs without faults"];
+        assert_eq!(names, [&["injecting fault pairs", "injecting single faults"], &seeds[..]].concat());
+        for (name, told) in &heard {
+            assert!(told.is_sorted(), "{name} never goes back: {told:?}");
+        }
+        for name in seeds {
+            let (done, of) = heard[name].last().expect("it was told");
+            assert!(done == of && *of < 90, "{name} ends where it was said to: {done} of {of}");
+        }
+    }
+
+    #[test]
+    fn refuted_notice_names_the_invariant_and_the_faults() {
+        let fault =
+            |kind: &str| vec![("kind".to_owned(), format!("\"{kind}\"")), ("at".to_owned(), "\"3s\"".to_owned())];
+        let by = |faults| Witness {
+            seed: 1,
+            faults,
+            law: "no-loss".to_owned(),
+            at_ns: 0,
+            message: String::new(),
+            digest: String::new(),
+            exposed_ns: 0,
+            ordinary: None,
+        };
+        assert_eq!(
+            refuted_notice(&by(vec![])),
+            "already refuted: invariant no-loss is violated with no fault injected"
+        );
+        let two = refuted_notice(&by(vec![fault("api-cut"), fault("node-power-off")]));
+        assert_eq!(two, "already refuted: invariant no-loss is violated with fault api-cut + node-power-off");
+    }
+}

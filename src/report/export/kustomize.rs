@@ -1,0 +1,63 @@
+//! Advice as a kustomize component, for callers that have only [`Workload`] records and not the manifests.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+
+use crate::base::{CollectMap, Version};
+use crate::import::patch::is_stable_label;
+use crate::import::{Files, Options, Workload, import};
+use crate::prove::advise::{Advice, Needed};
+use crate::prove::patch::Patch;
+
+/// The files of the component, by name, for a cluster of this version.
+///
+/// Prefer [`Patch`], which reads the manifests and can be verified. A [`Workload`] does not show autoscalers, Services
+/// or the layout of a custom resource, so their changes are only listed in the component's comments.
+pub fn files(advice: &Advice, workloads: &[Workload], version: Version) -> Vec<(String, String)> {
+    let built_in = || workloads.iter().filter(|workload| workload.api == "apps/v1");
+    let list =
+        json!({ "apiVersion": "v1", "kind": "List", "items": built_in().flat_map(manifests).collect::<Vec<_>>() });
+    let files = Files::of_text("workloads.json", &list.to_string()).unwrap_or_default();
+    // The import names workloads by their order, so those in `list` may get other names than they have in the advice.
+    let imported = import(&files, &Options::default()).map(|imported| imported.workloads).unwrap_or_default();
+    let identity = |it: &Workload| [&it.kind, &it.namespace, &it.name].map(String::clone);
+    let new_names: BTreeMap<_, &str> = imported.iter().map(|it| (identity(it), it.app.as_str())).collect_map();
+    let names: BTreeMap<&str, &str> =
+        built_in().filter_map(|it| Some((it.app.as_str(), *new_names.get(&identity(it))?))).collect_map();
+    let path = |change: &Needed| {
+        let (app, key) = change.path.strip_prefix("app.")?.split_once('.')?;
+        Some(format!("app.{}.{key}", names.get(app)?))
+    };
+    Patch::with_renamed_workloads(advice, &files, version, |change| path(change).unwrap_or_default()).files()
+}
+
+/// The objects that a record describes. Placeholders stand for a hook and a PodDisruptionBudget, so that a patch
+/// removes the fields that it replaces.
+fn manifests(workload: &Workload) -> Vec<Value> {
+    let labels = workload.labels.iter().filter(|(key, _)| is_stable_label(key));
+    let labels: BTreeMap<&str, &str> = labels.map(|(key, value)| (key.as_str(), value.as_str())).collect_map();
+    let object = |api: &str, kind: &str, name: &str, spec: Value| json!({ "apiVersion": api, "kind": kind, "metadata": { "name": name, "namespace": workload.namespace }, "spec": spec });
+    let hook = if workload.hook { json!(["unknown"]) } else { json!(["sleep", "0"]) };
+    let container = json!({ "name": workload.container, "image": "unknown", "lifecycle": { "preStop": { "exec": { "command": hook } } } });
+    let template = json!({ "metadata": { "labels": labels }, "spec": { "containers": [container] } });
+    let selector = json!({ "matchLabels": labels });
+    let mut objects = vec![object(
+        &workload.api,
+        &workload.kind,
+        &workload.name,
+        json!({ "selector": selector, "template": template }),
+    )];
+    if let Some(port) = workload.port.as_ref().and_then(|port| port.parse::<u16>().ok()) {
+        objects.push(object(
+            "v1",
+            "Service",
+            &workload.app,
+            json!({ "selector": labels, "ports": [{ "port": port }] }),
+        ));
+    }
+    if let Some((api, name)) = &workload.budget {
+        objects.push(object(api, "PodDisruptionBudget", name, json!({ "minAvailable": 1, "selector": selector })));
+    }
+    objects
+}

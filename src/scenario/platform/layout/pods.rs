@@ -1,0 +1,136 @@
+//! Reads a workload's scheduling constraints and initial pods.
+
+use super::{RecordingReader, Reference, parse_each};
+use crate::config::selector::Selector;
+use crate::config::taint::Toleration;
+use crate::config::{Item, Place, Reader, code};
+use crate::world::spec::{DoNotDisrupt, PodHealth};
+
+/// The values of a pod's `state`. `None` is a pod that is not scheduled.
+pub(super) const STATES: [(&str, Option<PodHealth>); 4] = [
+    ("ready", Some(PodHealth::Ready)),
+    ("unready", Some(PodHealth::Unready)),
+    ("not-starting", Some(PodHealth::NotStarting)),
+    ("pending", None),
+];
+
+/// The values of `node_taints_policy` and `node_affinity_policy`.
+pub(super) const POLICIES: [(&str, bool); 2] = [("Honor", true), ("Ignore", false)];
+
+/// A workload's scheduling constraints and initial pods, with names not yet resolved.
+#[derive(Clone, Debug)]
+pub(in crate::scenario) struct PodKeys {
+    /// A node must match one of these selectors, if there are any.
+    pub(super) node_selector: Vec<Selector>,
+    pub(super) tolerations: Vec<Toleration>,
+    pub(super) host_ports: Vec<String>,
+    pub(super) preempts: bool,
+    pub(super) do_not_disrupt: Option<DoNotDisrupt>,
+    pub(super) safe_to_evict: Option<bool>,
+    pub(super) affinity: Vec<TermKeys>,
+    pub(super) anti_affinity: Vec<TermKeys>,
+    pub(super) spreads: Vec<SpreadKeys>,
+    pub(super) pods: Vec<InitialPodKeys>,
+    pub(super) pods_place: Place,
+    /// The keys that the scenario sets, as lines of TOML.
+    pub(in crate::scenario) lines: Vec<String>,
+}
+
+/// The workloads that an affinity term or topology spread constraint counts, and its topology key.
+#[derive(Clone, Debug)]
+pub(super) struct TermKeys {
+    pub(super) apps: Vec<Reference>,
+    pub(super) topology: String,
+}
+
+/// One entry of `topology_spread`.
+#[derive(Clone, Debug)]
+pub(super) struct SpreadKeys {
+    pub(super) term: TermKeys,
+    pub(super) max_skew: u32,
+    pub(super) min_domains: u32,
+    pub(super) honors_taints: bool,
+    pub(super) honors_affinity: bool,
+}
+
+/// One entry of `pods`.
+#[derive(Clone, Debug)]
+pub(super) struct InitialPodKeys {
+    pub(super) node: Option<Reference>,
+    pub(super) health: PodHealth,
+    pub(super) is_pending: bool,
+}
+
+impl PodKeys {
+    pub(in crate::scenario) fn read(reader: &mut Reader<'_>) -> PodKeys {
+        let mut keys = RecordingReader { reader, lines: Vec::new() };
+        let terms = |item: Item<'_>| item.tables().into_iter().map(read_term_table).collect();
+        let pods = keys.get("pods");
+        PodKeys {
+            node_selector: parse_each(&keys.get("node_selector")),
+            tolerations: parse_each(&keys.get("tolerations")),
+            host_ports: keys.get("host_ports").items().iter().filter_map(Item::string).map(str::to_owned).collect(),
+            preempts: keys.get("preempts").bool().unwrap_or(true),
+            do_not_disrupt: do_not_disrupt(&keys.get("do_not_disrupt")),
+            safe_to_evict: keys.get("safe_to_evict").bool(),
+            affinity: terms(keys.get("pod_affinity")),
+            anti_affinity: terms(keys.get("pod_anti_affinity")),
+            spreads: keys.get("topology_spread").tables().into_iter().map(read_spread).collect(),
+            pods: pods.items().iter().filter_map(read_pod).collect(),
+            pods_place: pods.place(),
+            lines: keys.lines,
+        }
+    }
+
+    /// All pod affinity, anti-affinity and topology spread terms.
+    pub(super) fn terms(&self) -> impl Iterator<Item = &TermKeys> {
+        self.affinity.iter().chain(&self.anti_affinity).chain(self.spreads.iter().map(|spread| &spread.term))
+    }
+}
+
+fn do_not_disrupt(item: &Item<'_>) -> Option<DoNotDisrupt> {
+    if item.is_string() { item.span().map(DoNotDisrupt::For) } else { item.bool()?.then_some(DoNotDisrupt::Always) }
+}
+
+fn read_term(reader: &mut Reader<'_>) -> TermKeys {
+    let apps = reader.required("apps").items().iter().filter_map(Reference::read).collect();
+    TermKeys { apps, topology: reader.required("topology").string().unwrap_or_default().to_owned() }
+}
+
+fn read_term_table(mut reader: Reader<'_>) -> TermKeys {
+    let term = read_term(&mut reader);
+    reader.finish();
+    term
+}
+
+/// Reads a topology spread constraint, with the defaults of kubernetes `core/v1`, `TopologySpreadConstraint`.
+fn read_spread(mut reader: Reader<'_>) -> SpreadKeys {
+    let spread = SpreadKeys {
+        term: read_term(&mut reader),
+        max_skew: reader.optional("max_skew").u32(1..=u32::MAX).unwrap_or(1),
+        min_domains: reader.optional("min_domains").u32(1..=u32::MAX).unwrap_or(1),
+        honors_taints: reader.optional("node_taints_policy").choice(&POLICIES).unwrap_or(false),
+        honors_affinity: reader.optional("node_affinity_policy").choice(&POLICIES).unwrap_or(true),
+    };
+    reader.finish();
+    spread
+}
+
+/// Reads an entry of `pods`: a node name, meaning a Ready pod on that node, or a table with `node` and `state`.
+fn read_pod(item: &Item<'_>) -> Option<InitialPodKeys> {
+    if item.is_string() {
+        return Some(InitialPodKeys { node: Reference::read(item), health: PodHealth::Ready, is_pending: false });
+    }
+    let mut reader = item.table()?;
+    let state = reader.optional("state").choice(&STATES).unwrap_or(Some(PodHealth::Ready));
+    let node = reader.optional("node");
+    if state.is_none() && node.is_given() {
+        node.error(code::VALUE, "a pod with `state = \"pending\"` is not scheduled, so it cannot have a `node`");
+    }
+    reader.finish();
+    Some(InitialPodKeys {
+        node: Reference::read(&node),
+        health: state.unwrap_or(PodHealth::Ready),
+        is_pending: state.is_none(),
+    })
+}

@@ -1,0 +1,248 @@
+//! The settings of a kOps rolling update, and the release-specific behavior that no flag controls.
+
+use crate::base::{IntOrPercent, Span};
+use crate::config::{Kind, Setting, Values};
+use crate::strategy::start::START;
+
+/// Delay after a failed validation. Source: kops `cmd/kops/rolling-update_cluster.go`, ValidateTickDuration.
+pub(super) const VALIDATE_RETRY_DELAY: Span = Span::secs(30);
+/// Delay between consecutive successful validations. Source: kops `cmd/kops/rolling-update_cluster.go`,
+/// ValidateSuccessDuration (kops PR 8088).
+pub(super) const VALIDATE_SUCCESS_DELAY: Span = Span::secs(10);
+
+/// Behavior that differs between kOps releases, other than flag defaults.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::strategy) struct ReleaseBehavior {
+    /// QPS and burst of the API client: 20/50 in current releases (kops `configureRESTConfig`), client-go's 5/10 in
+    /// older ones.
+    pub(super) api_rate: (u32, u32),
+    /// Whether the nodes to replace first get a PreferNoSchedule taint. Since 1.18 (kops PR 8021).
+    pub(super) soft_taint: bool,
+    /// Whether kOps labels a node for exclusion from external load balancers before draining it, and deregisters it
+    /// from its group's own. For a control-plane node that is the API load balancer, and kOps waits for completion.
+    /// Since 1.24.
+    pub(super) deregisters: bool,
+    /// Whether the validation before an instance group is retried until it passes or times out. Before 1.18 there is
+    /// one attempt.
+    pub(super) retries_first_validation: bool,
+    /// Whether validation gives up exactly at its timeout, as before 1.18. Later releases give up at the first failed
+    /// attempt after it.
+    pub(super) exact_timeout: bool,
+    /// Whether a validation after the timeout always fails. Since 1.32; in earlier releases the first attempt after the
+    /// timeout could still pass.
+    pub(super) firm_timeout: bool,
+    /// Whether the workers' templates are updated only after the control plane (`kops reconcile cluster`), so that no
+    /// new worker is newer than an API server. Since 1.31.
+    pub(super) nodes_follow: bool,
+    /// Whether validation ignores failures in other worker instance groups.
+    pub(super) ignores_other_groups: bool,
+    /// Whether a validation timeout in a worker instance group stops the whole update (`isExitableError`). In kOps a
+    /// failed deregistration does too.
+    pub(super) exits_on_timeout: bool,
+    /// Whether an error in a control-plane instance group stops the whole update. Since 1.10.
+    pub(super) master_error_stops: bool,
+}
+
+impl ReleaseBehavior {
+    /// The behavior of kOps 1.32 and later.
+    pub(in crate::strategy) const CURRENT: ReleaseBehavior = ReleaseBehavior {
+        api_rate: (20, 50),
+        soft_taint: true,
+        deregisters: true,
+        retries_first_validation: true,
+        exact_timeout: false,
+        firm_timeout: true,
+        nodes_follow: true,
+        ignores_other_groups: true,
+        exits_on_timeout: true,
+        master_error_stops: true,
+    };
+    /// The behavior of kOps 1.24 to 1.30.
+    pub(in crate::strategy) const V1_30: ReleaseBehavior =
+        ReleaseBehavior { firm_timeout: false, nodes_follow: false, ..ReleaseBehavior::CURRENT };
+    /// The behavior of kOps 1.15.
+    pub(in crate::strategy) const V1_15: ReleaseBehavior = ReleaseBehavior {
+        api_rate: (5, 10),
+        soft_taint: false,
+        deregisters: false,
+        retries_first_validation: false,
+        exact_timeout: true,
+        firm_timeout: false,
+        nodes_follow: false,
+        ignores_other_groups: false,
+        exits_on_timeout: false,
+        master_error_stops: true,
+    };
+    /// The behavior of kOps 1.9 to 1.12. As in 1.9, an error in a control-plane group does not stop the update.
+    pub(in crate::strategy) const V1_9: ReleaseBehavior =
+        ReleaseBehavior { master_error_stops: false, ..ReleaseBehavior::V1_15 };
+}
+
+/// The roles of the instance groups to update (`--instance-group-roles`).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum GroupRoles {
+    All,
+    ControlPlane,
+    Node,
+}
+
+/// The parsed settings of a kOps rolling update.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Settings {
+    pub(super) start: Span,
+    pub(super) control_plane_interval: Span,
+    pub(super) node_interval: Span,
+    pub(super) post_drain_delay: Span,
+    pub(super) validation_timeout: Span,
+    pub(super) validate_count: u64,
+    /// Timeout for draining one node. `None` means no limit.
+    pub(super) drain_timeout: Option<Span>,
+    pub(super) fail_on_drain_error: bool,
+    pub(super) fail_on_validate_error: bool,
+    pub(super) cloudonly: bool,
+    pub(super) force: bool,
+    pub(super) max_surge: IntOrPercent,
+    pub(super) max_unavailable: IntOrPercent,
+    pub(super) drain_and_terminate: bool,
+    pub(super) deregister_control_plane: bool,
+    /// Names of the instance groups to update. Empty means all.
+    pub(super) instance_groups: Vec<String>,
+    pub(super) roles: GroupRoles,
+    pub(super) era: ReleaseBehavior,
+}
+
+impl Settings {
+    /// Whether to run `kops reconcile cluster`, which has no flags to select instance groups, `force` or `cloudonly`.
+    pub(super) fn uses_reconcile_command(&self) -> bool {
+        let whole = self.instance_groups.is_empty() && self.roles == GroupRoles::All;
+        self.era.nodes_follow && whole && !self.force && !self.cloudonly
+    }
+
+    pub(super) fn of(values: &Values, era: ReleaseBehavior) -> Settings {
+        let names = values.text("instance_groups").split(',').map(str::trim);
+        Settings {
+            start: values.span("start"),
+            control_plane_interval: values.span("control_plane_interval"),
+            node_interval: values.span("node_interval"),
+            post_drain_delay: values.span("post_drain_delay"),
+            validation_timeout: values.span("validation_timeout"),
+            validate_count: values.count("validate_count"),
+            drain_timeout: Some(values.span("drain_timeout")).filter(|timeout| !timeout.is_zero()),
+            fail_on_drain_error: values.flag("fail_on_drain_error"),
+            fail_on_validate_error: values.flag("fail_on_validate_error"),
+            cloudonly: values.flag("cloudonly"),
+            force: values.flag("force"),
+            max_surge: values.int_or_percent("max_surge"),
+            max_unavailable: values.int_or_percent("max_unavailable"),
+            drain_and_terminate: values.flag("drain_and_terminate"),
+            deregister_control_plane: values.flag("deregister_control_plane"),
+            instance_groups: names.filter(|name| !name.is_empty()).map(str::to_owned).collect(),
+            roles: match values.choice("instance_group_roles") {
+                "control-plane" => GroupRoles::ControlPlane,
+                "node" => GroupRoles::Node,
+                _ => GroupRoles::All,
+            },
+            era,
+        }
+    }
+}
+
+/// The setting defaults that differ between kOps presets, as TOML values.
+pub(super) struct PresetDefaults {
+    pub(super) control_plane_interval: &'static str,
+    pub(super) node_interval: &'static str,
+    pub(super) post_drain_delay: &'static str,
+    pub(super) validation_timeout: &'static str,
+    pub(super) validate_count: &'static str,
+    pub(super) drain_timeout: &'static str,
+    pub(super) max_surge: &'static str,
+    pub(super) max_unavailable: &'static str,
+    pub(super) deregister_control_plane: &'static str,
+}
+
+const FLAGS_SOURCE: &str = "kops cmd/kops/rolling-update_cluster.go";
+const FIELDS_SOURCE: &str = "kops pkg/instancegroups/settings.go";
+
+const DURATION: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(7 * 24 * 60) };
+
+const fn cli_flag_setting(key: &'static str, kind: Kind, default: &'static str, about: &'static str) -> Setting {
+    Setting { key, about, kind, default, unit: "", source: FLAGS_SOURCE }
+}
+
+const fn spec_field_setting(key: &'static str, kind: Kind, default: &'static str, about: &'static str) -> Setting {
+    Setting { key, about, kind, default, unit: "", source: FIELDS_SOURCE }
+}
+
+// Descriptions of the settings, named after their keys.
+const CONTROL_PLANE_INTERVAL_HELP: &str =
+    "Minimum wait after terminating a control-plane instance (--control-plane-interval).";
+const NODE_INTERVAL_HELP: &str = "Minimum wait after terminating a worker instance (--node-interval).";
+const POST_DRAIN_DELAY_HELP: &str =
+    "Wait between a successful drain and terminating the instance (--post-drain-delay).";
+const VALIDATION_TIMEOUT_HELP: &str = "Maximum wait for the cluster to pass validation (--validation-timeout). kOps \
+    retries every 30 s, so it may give up that much later.";
+const VALIDATE_COUNT_HELP: &str =
+    "Number of consecutive successful validations required, 10 s apart (--validate-count); 0 skips validation.";
+const DRAIN_TIMEOUT_HELP: &str = "Time limit for draining a node (--drain-timeout); 0s means no limit.";
+const FAIL_ON_DRAIN_ERROR_HELP: &str = "Whether a failed drain stops the update of the instance group \
+    (--fail-on-drain-error). If false, the instance is terminated anyway.";
+const FAIL_ON_VALIDATE_ERROR_HELP: &str =
+    "Whether a failed cluster validation stops the update of the instance group (--fail-on-validate-error).";
+const CLOUDONLY_HELP: &str =
+    "Whether to replace instances without draining nodes or validating the cluster (--cloudonly).";
+const FORCE_HELP: &str = "Whether to also replace instances that are already up to date (--force).";
+const MAX_SURGE_HELP: &str =
+    "Number of extra workers launched in each instance group before old ones are drained (rollingUpdate.maxSurge).";
+const MAX_UNAVAILABLE_HELP: &str = "Number of workers in each instance group that may be unavailable at once, in \
+    addition to the surge (rollingUpdate.maxUnavailable). At least 1 if `max_surge` is 0.";
+const DRAIN_AND_TERMINATE_HELP: &str = "Whether old nodes are drained and terminated \
+    (rollingUpdate.drainAndTerminate). If false, kOps only taints them and launches the surge instances.";
+const DEREGISTER_CONTROL_PLANE_HELP: &str = "Whether to remove a control-plane node from the API load balancer before \
+    draining it. Ignored if there is only one control-plane node.";
+const INSTANCE_GROUPS_HELP: &str = "Comma-separated instance groups to update (--instance-group); empty means all. \
+    Each control-plane node is its own group.";
+const INSTANCE_GROUP_ROLES_HELP: &str = "Update only instance groups with this role (--instance-group-roles).";
+
+/// Returns the definitions of all kOps settings, with a preset's defaults.
+pub(super) const fn settings(own: &PresetDefaults) -> [Setting; 17] {
+    [
+        START,
+        cli_flag_setting("control_plane_interval", DURATION, own.control_plane_interval, CONTROL_PLANE_INTERVAL_HELP),
+        cli_flag_setting("node_interval", DURATION, own.node_interval, NODE_INTERVAL_HELP),
+        cli_flag_setting("post_drain_delay", DURATION, own.post_drain_delay, POST_DRAIN_DELAY_HELP),
+        cli_flag_setting("validation_timeout", DURATION, own.validation_timeout, VALIDATION_TIMEOUT_HELP),
+        Setting {
+            unit: "successes",
+            ..cli_flag_setting(
+                "validate_count",
+                Kind::Count { min: 0, max: 1000 },
+                own.validate_count,
+                VALIDATE_COUNT_HELP,
+            )
+        },
+        cli_flag_setting("drain_timeout", DURATION, own.drain_timeout, DRAIN_TIMEOUT_HELP),
+        cli_flag_setting("fail_on_drain_error", Kind::Bool, "true", FAIL_ON_DRAIN_ERROR_HELP),
+        cli_flag_setting("fail_on_validate_error", Kind::Bool, "true", FAIL_ON_VALIDATE_ERROR_HELP),
+        cli_flag_setting("cloudonly", Kind::Bool, "false", CLOUDONLY_HELP),
+        cli_flag_setting("force", Kind::Bool, "false", FORCE_HELP),
+        spec_field_setting("max_surge", Kind::IntOrPercent, own.max_surge, MAX_SURGE_HELP),
+        spec_field_setting("max_unavailable", Kind::IntOrPercent, own.max_unavailable, MAX_UNAVAILABLE_HELP),
+        spec_field_setting("drain_and_terminate", Kind::Bool, "true", DRAIN_AND_TERMINATE_HELP),
+        Setting {
+            source: "kops pkg/instancegroups/instancegroups.go",
+            ..cli_flag_setting(
+                "deregister_control_plane",
+                Kind::Bool,
+                own.deregister_control_plane,
+                DEREGISTER_CONTROL_PLANE_HELP,
+            )
+        },
+        cli_flag_setting("instance_groups", Kind::Text, "\"\"", INSTANCE_GROUPS_HELP),
+        cli_flag_setting(
+            "instance_group_roles",
+            Kind::Choice(&["all", "control-plane", "node"]),
+            "\"all\"",
+            INSTANCE_GROUP_ROLES_HELP,
+        ),
+    ]
+}
