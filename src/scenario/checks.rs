@@ -111,7 +111,7 @@ fn check_strategy_settings(given: &CheckInput<'_, '_>, problems: &Diagnostics) {
     let mut reported = BTreeSet::new();
     for (values, nodes) in std::iter::once(shared).chain(given.pools.iter().filter_map(own)) {
         // A pool repeats the problems of the settings that it inherits.
-        let found = check_settings(&values, nodes).into_iter().map(|objection| objection.to_diagnostic(&values));
+        let found = check_settings(&values, nodes).into_iter().map(|objection| objection.into_diagnostic(&values));
         found
             .filter(|problem| reported.insert((problem.place, problem.message.clone())))
             .for_each(|problem| problems.report(problem));

@@ -16,8 +16,8 @@ use super::init;
 use crate::cli::args::{Advise, Args};
 use crate::cli::exit::{Exit, Failure, search_failure};
 use crate::cli::input::plan::Source;
-use crate::cli::output::output;
 use crate::cli::output::progress::StageProgress;
+use crate::cli::output::result;
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::patch;
 
@@ -107,7 +107,7 @@ fn write_and_print(
             + &page
             + &patch_text::render(delivery, on.appearance())
     };
-    output::print_result((args, terminal), &JsonResult { advice: &result, patch: delivery.as_ref() }, page, written)?;
+    result::print_result((args, terminal), &JsonResult { advice: &result, patch: delivery.as_ref() }, page, written)?;
     Ok(result.verdict.into())
 }
 

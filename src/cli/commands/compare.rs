@@ -17,8 +17,8 @@ use serde_json::json;
 use crate::cli::args::{Args, Compare, ScenarioArgs};
 use crate::cli::exit::{Exit, Failure, search_failure};
 use crate::cli::input::plan::{self, Source};
-use crate::cli::output::output;
 use crate::cli::output::progress::StageProgress;
+use crate::cli::output::result;
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::{OutputDir, slug};
 use crate::cli::storage::index;
@@ -59,7 +59,7 @@ pub(crate) fn compare_with(
     let name = shard::folder_name(name, asked.shard);
     let folder = OutputDir::for_search(&asked.out, &base.name, &base.hash, &name);
     let mut journal = FileJournal::open(folder.as_ref().map(OutputDir::path), &question, asked.shard.is_some())?;
-    output::warn_if_unwritable(terminal, journal.write_status());
+    result::warn_if_unwritable(terminal, journal.write_status());
     journal.set_shard_results(known.unwrap_or_default());
     if journal.count() > 0 {
         terminal.note(&format!("resuming an earlier comparison; runs already completed: {}", journal.count()));
@@ -88,7 +88,7 @@ pub(crate) fn compare_with(
         Ok(())
     });
     let page = |on: &Terminal| compare_text::within(&found, on.columns().unwrap_or_default(), on.color());
-    output::print_result((args, terminal), &found, page, written)?;
+    result::print_result((args, terminal), &found, page, written)?;
     Ok(found.verdict().into())
 }
 

@@ -11,8 +11,8 @@ use rollproof::report::{fidelity_plot, fidelity_text, json};
 
 use crate::cli::args::{Args, Fidelity};
 use crate::cli::exit::{Exit, Failure};
-use crate::cli::output::output;
 use crate::cli::output::progress::CountProgress;
+use crate::cli::output::result;
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::{OutputDir, read_text};
 
@@ -54,7 +54,7 @@ pub(crate) fn fidelity(args: &Args, asked: &Fidelity, terminal: &mut Terminal) -
         Ok(())
     });
     let page = |on: &Terminal| fidelity_text::render(&found, on.appearance());
-    output::print_result((args, terminal), &found, page, written)?;
+    result::print_result((args, terminal), &found, page, written)?;
     Ok(match (found.fits, found.rows.judged) {
         (true, _) => Exit::Holds,
         (false, 0) => Exit::Undecided,

@@ -22,8 +22,8 @@ use super::advise;
 use crate::cli::args::{Args, OutputFormat, Prove};
 use crate::cli::exit::{Exit, Failure, search_failure};
 use crate::cli::input::plan::{self, load};
-use crate::cli::output::output;
 use crate::cli::output::progress::StageProgress;
+use crate::cli::output::result;
 use crate::cli::output::stages::{NotifyingJournal, StageTotals};
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::baseline;
@@ -65,7 +65,7 @@ pub(crate) fn prove_with(
     let name = shard::folder_name(name, asked.shard);
     let folder = OutputDir::for_search(&asked.out, &plan.name, &plan.hash, &name);
     let mut journal = FileJournal::open(folder.as_ref().map(OutputDir::path), &question, asked.shard.is_some())?;
-    output::warn_if_unwritable(terminal, journal.write_status());
+    result::warn_if_unwritable(terminal, journal.write_status());
     journal.set_shard_results(found.unwrap_or_default());
     if journal.count() > 0 {
         terminal.note(&format!("resuming an earlier proof; batches of runs already completed: {}", journal.count()));
@@ -96,7 +96,7 @@ pub(crate) fn prove_with(
     let judge = if asked.update_baseline { baseline::update } else { baseline::compare };
     let judged = written.and_then(|_| asked.baseline.as_ref().map(|file| judge(file, &proof)).transpose());
     let page = |on: &Terminal| prove_text::render_within(&proof, &style, on.columns().unwrap_or(80));
-    output::print_result((args, terminal), &proof, page, judged.as_ref().map(drop).map_err(Failure::clone))?;
+    result::print_result((args, terminal), &proof, page, judged.as_ref().map(drop).map_err(Failure::clone))?;
     let Some(judged) = judged? else { return Ok(proof.verdict.into()) };
     for line in &judged.lines {
         match args.output {

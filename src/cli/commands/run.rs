@@ -14,8 +14,8 @@ use super::advise;
 use crate::cli::args::{Args, Run};
 use crate::cli::exit::{Exit, Failure};
 use crate::cli::input::plan::{self, load};
-use crate::cli::output::output;
 use crate::cli::output::progress::RunSpinner;
+use crate::cli::output::result;
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::{OutputDir, write_extra_formats};
 use crate::cli::storage::index;
@@ -69,7 +69,7 @@ pub(crate) fn run(args: &Args, run: &Run, terminal: &mut Terminal) -> Result<Exi
     }
     let style = Style { color: terminal.color(), command };
     let page = |on: &Terminal| text::render_for(&finished.outcome, finished.trace.as_ref(), &style, on.report_target());
-    output::print_result((args, terminal), &finished.outcome, page, written.map(drop))?;
+    result::print_result((args, terminal), &finished.outcome, page, written.map(drop))?;
     Ok(finished.outcome.verdict.into())
 }
 

@@ -119,15 +119,24 @@ pub(crate) fn add_causes_and_fixes(
     Ok(())
 }
 
+/// One proof of a candidate fix.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct FixTest {
+    /// The fix as `--set` arguments.
+    set: Vec<String>,
+    fault_kind: &'static str,
+    /// See [`Risk::needs_sampling`].
+    is_sampled: bool,
+}
+
 /// Tests remedies for a flaw (avoidable harm from a fault) at all injection points of the fault kind in the flaw's
 /// worst run.
 struct FixTester<'a, 'w> {
     plan: &'a Scenario,
     ask: &'a Ask,
     work: &'a Work<'w>,
-    /// The flaws (avoidable harm from faults) that remain, by `--set` arguments, fault kind and
-    /// [`Risk::needs_sampling`]. `None` if the scenario fails without faults.
-    results: BTreeMap<(Vec<String>, &'static str, bool), Option<Vec<Risk>>>,
+    /// The flaws that remain with each tested fix. `None` if the scenario then fails without faults.
+    results: BTreeMap<FixTest, Option<Vec<Risk>>>,
     /// The tested changes that keep etcd's quorum, and the scenario with them.
     quorum_fix: Option<(Vec<Change>, Scenario)>,
 }
@@ -152,7 +161,7 @@ impl FixTester<'_, '_> {
                 break;
             };
             changed = plan;
-            let key = (set.clone(), kind.entry.name, flaw.needs_sampling);
+            let key = FixTest { set: set.clone(), fault_kind: kind.entry.name, is_sampled: flaw.needs_sampling };
             if !self.results.contains_key(&key) {
                 if self.results.len() == CANDIDATES_MAX {
                     break;

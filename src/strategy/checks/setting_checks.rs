@@ -31,7 +31,7 @@ impl SettingProblem {
     }
 
     /// The diagnostic, at the setting's place in the scenario.
-    pub(crate) fn to_diagnostic(self, values: &Values) -> Problem {
+    pub(crate) fn into_diagnostic(self, values: &Values) -> Problem {
         let place = values.given(self.key).unwrap_or(Place::Nowhere);
         Problem { severity: self.severity, ..Problem::error(code::VALUE, self.message, place) }.help(self.help)
     }
