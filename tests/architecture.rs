@@ -157,9 +157,10 @@ fn begins_function(code: &str) -> bool {
 #[test]
 fn faults_and_strategies_do_not_import_their_catalogue() {
     let mut wrong = Vec::new();
-    for (path, text) in sources() {
-        let is_record = ["fault", "strategy"].contains(&top_level_module(&path).as_str()) && !path.ends_with("mod.rs");
-        let imports = |catalogue: &str| without_tests(&text).contains(catalogue);
+    let all = sources();
+    for (path, text) in all.iter().filter(|(path, _)| !is_test_file(path, &all)) {
+        let is_record = ["fault", "strategy"].contains(&top_level_module(path).as_str()) && !path.ends_with("mod.rs");
+        let imports = |catalogue: &str| without_tests(text).contains(catalogue);
         if is_record && (imports("super::catalog::") || imports("strategy::catalog::")) {
             wrong.push(path.display().to_string());
         }

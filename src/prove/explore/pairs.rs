@@ -95,7 +95,7 @@ pub(in crate::prove) fn enumerate_pairs(
             let copies = &waiting.0;
             let stop = crew.stop_flag();
             let tally = crew.run_or_load_batch((&format!("pairs/{number}"), 0), |crew| {
-                let ground = PairContext { plan, seed, classifier, calm, aimed, reach, stop };
+                let ground = FaultPairSearch { plan, seed, classifier, calm, aimed, reach, stop };
                 let all = |first: &FirstFault| ground.run_pairs_with(&copies[first.held], first);
                 let found = crew.map_parallel(&batch, all);
                 aggregate_runs(found.into_iter().flatten())
@@ -128,7 +128,7 @@ fn phase_trigger(begun: &Begun) -> Option<Trigger> {
 }
 
 /// The inputs that all runs with a pair of faults share.
-struct PairContext<'a> {
+struct FaultPairSearch<'a> {
     plan: &'a Scenario,
     seed: u64,
     classifier: &'a Classifier,
@@ -139,7 +139,7 @@ struct PairContext<'a> {
     stop: &'a AtomicBool,
 }
 
-impl PairContext<'_> {
+impl FaultPairSearch<'_> {
     /// Runs all fault pairs that have this first fault.
     fn run_pairs_with(&self, held: &Simulation, first: &FirstFault) -> Vec<RunResult> {
         let Some(trigger) = phase_trigger(&first.begun) else { return Vec::new() };
