@@ -144,7 +144,7 @@ impl Row {
     }
 
     /// Whether a proof with one fault found harm that the variant could avoid (a flaw).
-    pub(crate) fn has_flaws(&self) -> bool {
+    pub fn has_flaws(&self) -> bool {
         self.risk.as_ref().is_some_and(|risk| !risk.flaws.is_empty())
     }
 
