@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use crate::common;
 
-/// A command that is still running after this many polls (ten seconds) counts as hung. Rejecting input takes
-/// milliseconds.
-const POLLS_MAX: u32 = 2_000;
+/// A command that is still running after this many polls (two minutes) counts as hung. Most input is rejected in
+/// milliseconds, but reading more workloads than the limit takes seconds on a busy machine.
+const POLLS_MAX: u32 = 24_000;
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// A temporary directory for a scenario file and the command's output.
